@@ -90,27 +90,6 @@ extension Admin {
         }
     }
 
-    /// Commits a producer's transaction and returns the producer ID and epoch for its next transaction (KIP-890).
-    public func commitTransaction(
-        of id: Identifier, by producer: (id: ProducerID, epoch: Int16)
-    ) async throws(ClientError) -> (id: ProducerID, epoch: Int16) {
-        var request = EndTxnRequest()
-        request.transactionalID = id
-        request.producerID = producer.id.rawValue
-        request.producerEpoch = producer.epoch
-        request.committed = true
-        let preparedRequest = request
-        return try await withCoordinator(of: id, kind: .transaction, "committing transaction \(id)")
-        {
-            node, remaining throws(ClientError) -> (id: ProducerID, epoch: Int16) in
-            let response = try await send(
-                preparedRequest, to: .node(node.id), versions: 5...5, within: remaining
-            ).message
-            try response.errorCode.check()
-            return (ProducerID(response.producerID), response.producerEpoch)
-        }
-    }
-
     /// Returns a partition's producer states in order of producer ID. Queries `replica`, or the leader if nil.
     public func describeProducers(
         of partition: TopicPartition, at replica: BrokerID? = nil

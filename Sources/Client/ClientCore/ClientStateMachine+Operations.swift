@@ -27,15 +27,15 @@ extension ClientStateMachine {
     ) throws(ClientError) -> AppendOutcome {
         guard !isClosed else { throw .closed }
         precondition(producer != nil, "send requires a producer configuration")
-        return try producer?.append(
-            record, token: token, metadata: &metadata, now: now, wallTime: wallTime)
-            ?? .bufferFull
-    }
-
-    /// Makes subsequent records part of a transaction with this producer ID and epoch. All earlier records must have
-    /// completed.
-    public mutating func beginTransaction(as id: ProducerID, epoch: Int16) {
-        producer?.beginTransaction(as: ProducerIDAndEpoch(id: id, epoch: epoch))
+        try transactions?.willSend()
+        do {
+            return try producer?.append(
+                record, token: token, metadata: &metadata, now: now, wallTime: wallTime)
+                ?? .bufferFull
+        } catch {
+            failTransaction(because: error)
+            throw error
+        }
     }
 
     /// Sends all buffered records without lingering, and emits `flushed` when they have completed.
@@ -98,6 +98,7 @@ extension ClientStateMachine {
         guard !isClosed else { return }
         isClosed = true
         producer?.close(effects: &effects)
+        transactions?.completeWaiters(with: .closed, effects: &effects)
         calls.close(effects: &effects)
         closeGroup()
         withShare { share, _, _ in share.close() }

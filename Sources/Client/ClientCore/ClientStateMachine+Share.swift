@@ -30,7 +30,8 @@ extension ClientStateMachine {
                 share.handleResponse(
                     kind, membership: membership, version: version, body: body,
                     network: &network, metadata: &metadata, now: now)
-            case .metadata, .call, .initProducerID, .produce, .fetch, .listOffsets, .group:
+            case .metadata, .call, .initProducerID, .produce, .transactionCoordinator, .transaction,
+                .fetch, .listOffsets, .group:
                 preconditionFailure("the request does not belong to the share consumer")
             }
         }
@@ -44,7 +45,8 @@ extension ClientStateMachine {
                 share.requestFailed(at: node, error, metadata: &metadata, now: now)
             case .shareGroup(let kind, let membership):
                 share.failed(kind, membership: membership, error, network: network, now: now)
-            case .metadata, .call, .initProducerID, .produce, .fetch, .listOffsets, .group:
+            case .metadata, .call, .initProducerID, .produce, .transactionCoordinator, .transaction,
+                .fetch, .listOffsets, .group:
                 preconditionFailure("the request does not belong to the share consumer")
             }
         }

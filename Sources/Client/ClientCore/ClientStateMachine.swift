@@ -20,6 +20,7 @@ public struct ClientStateMachine {
     private var pendingMetadataServer: ServerAddress?
     var calls: PendingCallTable
     var producer: ProducerStateMachine?
+    var transactions: TransactionManager?
     var consumer: ConsumerStateMachine?
     var group: MembershipStateMachine?
     var share: ShareConsumerStateMachine?
@@ -45,6 +46,9 @@ public struct ClientStateMachine {
         calls = PendingCallTable(configuration)
         self.producer = producer.map {
             ProducerStateMachine($0, client: configuration, random: PRNG(seed: random.next()))
+        }
+        transactions = producer.flatMap {
+            TransactionManager($0, client: configuration, random: &random)
         }
         self.consumer = consumer.map {
             ConsumerStateMachine($0, client: configuration, random: PRNG(seed: random.next()))
@@ -103,6 +107,7 @@ extension ClientStateMachine {
                 network: &network, metadata: &metadata, now: now, effects: &effects)
             producer?.drain(
                 network: &network, metadata: &metadata, now: now, effects: &effects)
+            advanceTransactions(now: now)
             advanceGroup(now: now)
             consumer?.wallTime = wallTime
             consumer?.advance(network: &network, metadata: &metadata, now: now)
@@ -130,6 +135,7 @@ extension ClientStateMachine {
         guard !isClosed else { return .distantFuture }
         var next = min(network.nextDeadline(), calls.nextDeadline(network: network, now: now))
         next = min(next, producer?.nextDeadline(now: now) ?? .distantFuture)
+        next = min(next, transactions?.nextDeadline(network, now: now) ?? .distantFuture)
         next = min(next, consumer?.nextDeadline(now: now) ?? .distantFuture)
         next = min(next, group?.nextDeadline(network, now: now) ?? .distantFuture)
         next = min(next, share?.nextDeadline(network, now: now) ?? .distantFuture)
@@ -234,6 +240,12 @@ extension ClientStateMachine {
             producer?.handleResponse(
                 id, version: version, body: body, network: &network, metadata: &metadata,
                 now: now, effects: &effects)
+        case .transactionCoordinator(let type, let key):
+            transactions?.handleLookupResult(
+                type, key: key, .success((version, body)), network: &network, now: now,
+                effects: &effects)
+        case .transaction(let id):
+            handleTransactionResponse(id, version: version, body: body, now: now)
         case .fetch(let node):
             consumer?.handleFetchResponse(
                 by: node, version: version, body: body, network: &network, metadata: &metadata,
@@ -271,6 +283,11 @@ extension ClientStateMachine {
         case .produce(let id):
             producer?.requestFailed(
                 id, error, metadata: &metadata, now: now, effects: &effects)
+        case .transactionCoordinator(let type, let key):
+            transactions?.handleLookupResult(
+                type, key: key, .failure(error), network: &network, now: now, effects: &effects)
+        case .transaction(let id):
+            transactions?.handleFailure(id, error, metadata: &metadata, now: now, effects: &effects)
         case .fetch(let node):
             consumer?.handleFetchFailure(at: node, error, metadata: &metadata, now: now)
         case .listOffsets(let node):

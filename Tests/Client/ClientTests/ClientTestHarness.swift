@@ -38,6 +38,8 @@ struct ClientTestHarness {
         var producerID: Int64 = 7_000
         /// The error code in InitProducerId responses.
         var initProducerIDError = ErrorCode.none
+        /// The finalized level of `transaction.version`.
+        var transactionVersion: Int16 = 2
         /// Overrides of the advertised version range of an API.
         var versions: [ApiKey: ClosedRange<Int16>] = [:]
         /// The APIs that the nodes do not advertise.
@@ -63,6 +65,7 @@ struct ClientTestHarness {
     var notifications: [String] = []
     var rebalances: [RebalanceEvent] = []
     var commits: [UInt64: ClientError?] = [:]
+    var transactionResults: [UInt64: ClientError?] = [:]
     var committed: [UInt64: [TopicPartition: CommittedOffset]] = [:]
     var offsetFetchErrors: [UInt64: ClientError] = [:]
     /// The acknowledgement results as `topic-partition:first-last=type`, followed by the error code on failure.
@@ -140,6 +143,8 @@ struct ClientTestHarness {
         case .delivered(let delivery): deliveries.append(delivery)
         case .bufferAvailable: notifications.append("bufferAvailable")
         case .flushed: notifications.append("flushed")
+        case .transactionCompleted(let operationID, let error):
+            transactionResults[operationID] = .some(error)
         case .recordsReady: notifications.append("records")
         case .rebalanced(let event): rebalances.append(event)
         case .committed(let operationID, let error): commits[operationID] = .some(error)
@@ -192,6 +197,10 @@ struct ClientTestHarness {
 
     private func versions() -> ApiVersionsResponse {
         var response = ApiVersionsResponse()
+        var feature = ApiVersionsResponse.FinalizedFeatureKey()
+        feature.name = "transaction.version"
+        feature.maxVersionLevel = cluster.transactionVersion
+        response.finalizedFeatures = [feature]
         let served = ApiKey.all.filter { !cluster.missing.contains($0.key) }
         response.apiKeys = served.map { api in
             var entry = ApiVersionsResponse.ApiVersion()

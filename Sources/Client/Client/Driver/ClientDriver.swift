@@ -35,6 +35,7 @@ public final class ClientDriver {
     private var commits: [UInt64: (ClientError?) -> Void] = [:]
     private var offsetFetches: [UInt64: (CommittedOffsets) -> Void] = [:]
     var shareCommits: [UInt64: ([AcknowledgementOutcome]) -> Void] = [:]
+    var transactionCompletions: [UInt64: (ClientError?) -> Void] = [:]
     var leaveCompletions: [() -> Void] = []
     var operationCount: UInt64 = 0
 
@@ -90,17 +91,8 @@ extension ClientDriver {
     public func send(
         _ record: ProducerRecord, token: UInt64
     ) throws(ClientError) -> AppendOutcome {
-        let outcome = try core.send(
-            record, token: token, now: now, wallTime: runtime.loop.wallTime)
         scheduleAdvance()
-        return outcome
-    }
-
-    /// Makes subsequent records part of a transaction with this producer ID and epoch. All earlier records must have
-    /// completed.
-    public func beginTransaction(as id: ProducerID, epoch: Int16) {
-        core.beginTransaction(as: id, epoch: epoch)
-        scheduleAdvance()
+        return try core.send(record, token: token, now: now, wallTime: runtime.loop.wallTime)
     }
 
     /// Sends all buffered records without lingering. `onFlushed` is called when they have completed.
@@ -266,6 +258,8 @@ extension ClientDriver {
             case .delivered(let delivery): onDelivery(delivery)
             case .bufferAvailable: onBufferAvailable()
             case .flushed: onFlushed()
+            case .transactionCompleted(let operationID, let error):
+                transactionCompletions.removeValue(forKey: operationID)?(error)
             case .recordsReady: onRecords()
             case .rebalanced(let event): onRebalance(event)
             case .committed(let operationID, let error):

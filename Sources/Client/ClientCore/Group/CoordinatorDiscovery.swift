@@ -3,7 +3,7 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// The state machine for discovering a group's coordinator. It sends FindCoordinator while the coordinator is unknown,
+/// The state machine for discovering a coordinator. It sends FindCoordinator while the coordinator is unknown,
 /// and also while a coordinator response is overdue, because the coordinator may be hung and may have been replaced.
 struct CoordinatorDiscovery: Sendable {
     enum State: Hashable, Sendable {
@@ -12,7 +12,9 @@ struct CoordinatorDiscovery: Sendable {
         case known(BrokerID)
     }
 
+    /// The group ID, or the transactional ID if `type` is `transaction`.
     let groupID: Identifier
+    private let type: CoordinatorType
     private let retry: ExponentialBackoff
     private let slowResponseThreshold: Duration
     private(set) var state: State = .unknown(notBefore: .zero)
@@ -25,7 +27,8 @@ struct CoordinatorDiscovery: Sendable {
     /// The earliest time at which an overdue response may trigger another FindCoordinator request.
     private var nextOverdueCheck = Instant.zero
 
-    init(_ groupID: Identifier, client: ClientConfiguration) {
+    init(_ groupID: Identifier, type: CoordinatorType = .group, client: ClientConfiguration) {
+        self.type = type
         self.groupID = groupID
         retry = ExponentialBackoff(initial: client.retryBackoff, maximum: client.retryBackoffMax)
         slowResponseThreshold = client.slowResponseThreshold
@@ -55,6 +58,7 @@ struct CoordinatorDiscovery: Sendable {
         if case .known = state {} else { state = .requesting(since: now) }
         queriedServer = network.address(of: peer)
         var request = FindCoordinatorRequest()
+        request.keyType = type == .transaction ? 1 : 0
         request.coordinatorKeys = [groupID]
         return (OutgoingRequest(request, versions: 4...6), peer)
     }
@@ -95,6 +99,7 @@ struct CoordinatorDiscovery: Sendable {
         }
         let isSame = state == .known(BrokerID(found.nodeID))
         state = .known(BrokerID(found.nodeID))
+        guard type == .group else { return nil }
         network.coordinatorID = BrokerID(found.nodeID)
         network.setCoordinator(
             ServerAddress(host: found.host, port: port), isSame: isSame, now: now)

@@ -7,11 +7,16 @@ public struct NodeVersions: Hashable, Sendable {
     private var ranges: [ApiKey: ClosedRange<Int16>] = [:]
     /// The node ID and cluster ID that the node reported, or nil if it does not report them.
     private(set) var identity: NodeIdentity?
+    /// The finalized level of the `transaction.version` feature when the connection was opened.
+    private(set) var transactionVersion: Int16 = 0
 
     init() {}
 
     init(_ response: ApiVersionsResponse) {
         identity = NodeIdentity(in: response.unknownTaggedFields)
+        transactionVersion =
+            response.finalizedFeatures.first { $0.name == "transaction.version" }?.maxVersionLevel
+            ?? 0
         ranges.reserveCapacity(response.apiKeys.count)
         for api in response.apiKeys where api.minVersion <= api.maxVersion {
             ranges[ApiKey(rawValue: api.apiKey)] = api.minVersion...api.maxVersion

@@ -8,6 +8,10 @@ enum RequestPurpose: Hashable, Sendable {
     case initProducerID
     /// A Produce request. The associated value is the request ID that the producer assigned.
     case produce(UInt64)
+    /// A transactional producer's FindCoordinator request for this key.
+    case transactionCoordinator(CoordinatorType, Identifier)
+    /// A transactional producer's request to a coordinator, with the ID that the transaction manager assigned.
+    case transaction(UInt64)
     case fetch(BrokerID)
     case listOffsets(BrokerID)
     /// A consumer group request. `membership` is a counter that lets the member ignore the response if the membership
@@ -16,6 +20,15 @@ enum RequestPurpose: Hashable, Sendable {
     /// A ShareFetch or ShareAcknowledge request to a partition leader.
     case share(BrokerID)
     case shareGroup(ShareGroupRequestKind, membership: Int)
+}
+
+/// The coordinator that a FindCoordinator request looks up.
+enum CoordinatorType: Hashable, Sendable {
+    /// The coordinator of the client's own group, which has a dedicated connection.
+    case group
+    case transaction
+    /// The coordinator of the group whose offsets a transaction commits.
+    case transactionalOffsets
 }
 
 /// The kind of a request that a consumer group member sends.

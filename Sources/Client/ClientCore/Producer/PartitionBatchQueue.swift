@@ -217,8 +217,8 @@ final class PartitionBatchQueue {
     }
 
     /// Resets the sequence numbers for a transaction with a new producer epoch.
-    func beginTransaction() {
-        precondition(isIdle, "all records must complete before a new transaction begins")
+    func resetSequences() {
+        precondition(isIdle, "all records must complete before the producer epoch changes")
         identity = nil
         nextSequence = 0
     }

@@ -52,7 +52,11 @@ extension ProducerStateMachine {
 
     /// Returns the topic's index in `topics`. If the topic is new, adds it and requests its metadata.
     private mutating func index(of name: Identifier, metadata: inout MetadataCache) -> Int {
-        if let index = topicIndex[name] { return index }
+        if lastTopic < topics.count, topics[lastTopic].name == name { return lastTopic }
+        if let index = topicIndex[name] {
+            lastTopic = index
+            return index
+        }
         let index = topics.count
         topicIndex[name] = index
         topics.append(
@@ -173,6 +177,7 @@ extension ProducerStateMachine {
         _ item: WaitingRecord, with error: ClientError, effects: inout [ClientEffect]
     ) {
         let partition = TopicPartition(item.record.topic, item.record.partition ?? -1)
+        transaction?.recordFailure(error)
         effects.append(
             .delivered(
                 DeliveryReport(partition: partition, tokens: [item.token], outcome: .failed(error)))

@@ -68,7 +68,7 @@ extension ProducerStateMachine {
         }
     }
 
-    private mutating func failWaiting(
+    mutating func failWaiting(
         in queue: PartitionBatchQueue, with error: ClientError, effects: inout [ClientEffect]
     ) {
         for batch in queue.takeWaiting() {
@@ -139,6 +139,7 @@ extension ProducerStateMachine {
         network: inout NetworkClient,
         metadata: inout MetadataCache, now: Instant
     ) {
+        guard transaction?.allowsSending(to: queue.partition) != false else { return }
         guard let view = metadata.partition(queue.partition) else {
             return metadata.requestUpdateWithBackoff()
         }
@@ -200,9 +201,11 @@ extension ProducerStateMachine {
         requestsByNode[draft.node, default: 0] += 1
         // zstd requires version 7. Version 12 adds the partition to the transaction implicitly. Version 13 replaces
         // topic names with topic IDs.
-        let lowest: Int16 =
-            configuration.transactionalID != nil ? 12 : configuration.compression == .zstd ? 7 : 3
-        let highest = hasIDs ? ProduceRequest.validVersions.upperBound : 12
+        var lowest: Int16 = configuration.compression == .zstd ? 7 : 3
+        var highest = hasIDs ? ProduceRequest.validVersions.upperBound : 12
+        if let transaction {
+            if transaction.addedPartitions == nil { lowest = 12 } else { highest = 11 }
+        }
         network.submit(
             OutgoingRequest(
                 request, versions: lowest...highest, expectsResponse: configuration.acks != .none,

@@ -61,12 +61,16 @@ struct ProducerStateMachine {
     var nextOverdueCheck = Instant.zero
     var topics: [Topic] = []
     var topicIndex: [Identifier: Int] = [:]
+    /// The index of the topic of the last record. Comparing names is cheaper than hashing them.
+    var lastTopic = 0
     /// The partition queues that hold records. New ones are added at the end.
     var active: [PartitionBatchQueue] = []
     var requests: [UInt64: Request] = [:]
     var requestsByNode: [BrokerID: Int] = [:]
     var nextRequest: UInt64 = 0
     var identity: ProducerIDState
+    /// The open or most recent transaction, or nil if the producer has not begun one.
+    var transaction: TransactionContext?
     var random: PRNG
     /// The number of records appended to the producer so far, which is also the index of the next record.
     var appended: UInt64 = 0
@@ -86,17 +90,6 @@ struct ProducerStateMachine {
         if configuration.transactionalID != nil {
             identity = .unknown(notBefore: .distantFuture, failures: 0)
         }
-    }
-
-    /// Makes subsequent records part of a transaction with this producer ID and epoch. All earlier records must have
-    /// completed.
-    mutating func beginTransaction(as producer: ProducerIDAndEpoch) {
-        precondition(
-            configuration.transactionalID != nil, "transactions require a transactional ID")
-        for topic in topics {
-            for queue in topic.queues { queue.beginTransaction() }
-        }
-        identity = .known(producer)
     }
 
     // MARK: Buffer accounting
@@ -120,8 +113,10 @@ struct ProducerStateMachine {
         effects.append(.bufferAvailable)
     }
 
-    /// True if batches are sent without lingering, because the buffer is full or a flush is pending.
-    var skipsLinger: Bool { isBufferExhausted || flushTarget != nil }
+    /// True if batches are sent without lingering, because the buffer is full or a flush or commit is pending.
+    var skipsLinger: Bool {
+        isBufferExhausted || flushTarget != nil || transaction?.isCommitting == true
+    }
 
     // MARK: Completion, flush and close
 
@@ -131,6 +126,10 @@ struct ProducerStateMachine {
         effects: inout [ClientEffect]
     ) {
         queue.complete(batch)
+        if case .failed(let error) = outcome {
+            transaction?.recordFailure(error)
+            if batch.sequence != nil { transaction?.hasSequenceGap = true }
+        }
         effects.append(
             .delivered(
                 DeliveryReport(partition: queue.partition, tokens: batch.tokens, outcome: outcome)))

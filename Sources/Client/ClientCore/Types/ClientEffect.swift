@@ -15,6 +15,8 @@ public enum ClientEffect: Sendable {
     case bufferAvailable
     /// All records appended to the producer before a flush have been acknowledged or have failed.
     case flushed
+    /// The transaction operation with this operation ID completed. The error is nil on success.
+    case transactionCompleted(UInt64, ClientError?)
     /// The consumer has records or an error for the next poll.
     case recordsReady
     /// The consumer's group produced a rebalance event.

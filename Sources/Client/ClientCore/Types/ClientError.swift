@@ -43,6 +43,16 @@ public enum ClientError: Error, Hashable, Sendable {
     case unacknowledged(Int)
     /// The record was not delivered to this share consumer, or has already been acknowledged.
     case recordNotAcquired(TopicPartition, offset: Offset)
+    /// The operation is not allowed in the producer's current transaction state. The state is unchanged.
+    case invalidTransactionState(String)
+    /// The transaction has failed. The application must abort it and may then begin another.
+    indirect case transactionAbortable(cause: ClientError)
+    /// The transactional producer cannot continue, for example because it was fenced. The application must close it.
+    indirect case transactionFatal(cause: ClientError)
+    /// The application aborted the transaction before this record or operation completed.
+    case transactionAborted
+    /// The calling task was cancelled. An operation that had started may still take effect.
+    case cancelled
     /// The client has been closed.
     case closed
 }
@@ -56,7 +66,9 @@ extension ClientError {
         case .invalidServer, .timedOut, .unsupportedVersion, .malformedResponse, .corruptBatch,
             .unknownPartition, .bufferExhausted, .recordTooLarge, .offsetOutOfRange, .limitExceeded,
             .encodingFailed, .invalidPattern, .missingGroupID, .unacknowledged, .recordNotAcquired,
-            .authenticationFailed,
+            .authenticationFailed, .invalidTransactionState, .transactionAbortable,
+            .transactionFatal,
+            .transactionAborted, .cancelled,
             .closed:
             false
         }
@@ -134,6 +146,13 @@ extension ClientError: CustomStringConvertible {
         case .recordNotAcquired(let partition, let offset):
             "The record cannot be acknowledged: offset \(offset.rawValue) of \(partition) is not "
                 + "held by this consumer."
+        case .invalidTransactionState(let message): message
+        case .transactionAbortable(let cause):
+            "the transaction failed and must be aborted: \(cause)"
+        case .transactionFatal(let cause):
+            "the transactional producer failed and must be closed: \(cause)"
+        case .transactionAborted: "the transaction was aborted"
+        case .cancelled: "the operation was cancelled"
         case .closed: "the client is closed"
         }
     }

@@ -36,9 +36,13 @@ public struct ProducerConfiguration: Hashable, Sendable {
     /// The codec with which the producer compresses batches [`compression.type`].
     public var compression: CompressionCodec = .none
 
-    /// The transactional ID. The caller begins and ends the transactions itself; the producer sends nothing before
-    /// `ClientDriver.beginTransaction` is called.
+    /// The ID that identifies a transactional producer across restarts [`transactional.id`]. If it is set, records can
+    /// be sent only inside a transaction, and `usesSequenceNumbers` must be true.
     public var transactionalID: Identifier?
+    /// How long a transaction may stay open before the coordinator aborts it [`transaction.timeout.ms`].
+    public var transactionTimeout: Duration = .seconds(60)
+    /// The highest `transaction.version` that the producer uses if the cluster has enabled it (KIP-890).
+    public var transactionVersionMax: Int16 = 2
 
     public init() {}
 

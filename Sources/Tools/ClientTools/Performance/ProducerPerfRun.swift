@@ -13,12 +13,10 @@ final class ProducerPerfRun {
     private let loop: any EventLoop
     private let output: ToolOutput
     private var keys: PerfKeyGenerator
-    private let transactions: PerfTestTransactionManager?
-    /// The producer ID and epoch of the open transaction.
-    private var producer: PerfTestTransactionManager.ProducerIDAndEpoch?
+    /// How long the producer adds records to a transaction before it commits, or nil without transactions.
+    private let transactionDuration: Duration?
     private var transactionBegan: Instant?
-    /// True once the open transaction has lasted for its configured duration. The transaction is committed when all its
-    /// records are acknowledged.
+    /// True while the producer initializes or commits, and therefore accepts no records.
     private var isEnding = false
     private var sentCount: Int64 = 0
     private var completedCount: Int64 = 0
@@ -48,10 +46,10 @@ final class ProducerPerfRun {
     init(
         _ load: ProducerPerfWorkload, _ client: ClientConfiguration,
         _ settings: ProducerConfiguration,
-        _ transactions: PerfTestTransactionManager?, _ runtime: ClientRuntime, _ output: ToolOutput
+        _ transactionDuration: Duration?, _ runtime: ClientRuntime, _ output: ToolOutput
     ) {
         self.load = load
-        self.transactions = transactions
+        self.transactionDuration = transactionDuration
         keys = load.keys
         self.output = output
         loop = runtime.loop
@@ -66,7 +64,10 @@ final class ProducerPerfRun {
         window.start = start
         driver.onDelivery = { [self] in delivered($0) }
         driver.onBufferAvailable = { [self] in scheduleSend() }
-        if let transactions { begin(as: transactions.first) }
+        if transactionDuration != nil {
+            isEnding = true
+            driver.perform(.initialize) { [self] in continueAfterTransactionOperation($0) }
+        }
         scheduleSend()
         report()
     }
@@ -83,9 +84,9 @@ final class ProducerPerfRun {
         isSendScheduled = false
         guard !isEnding else { return }
         let now = SystemClock.monotonic()
-        if let transactions, let began = transactionBegan, now - began >= transactions.length {
-            isEnding = true
-            return completedCount < sentCount ? driver.flush() : commit(now)
+        if let transactionDuration, let began = transactionBegan, now - began >= transactionDuration
+        {
+            return commit(now)
         }
         let token = UInt64(bitPattern: now.nanoseconds)
         for _ in 0..<Self.maxRecordsPerIteration {
@@ -114,34 +115,28 @@ final class ProducerPerfRun {
 
     // MARK: Transactions
 
-    private func begin(as producer: PerfTestTransactionManager.ProducerIDAndEpoch) {
-        self.producer = producer
-        driver.beginTransaction(as: producer.id, epoch: producer.epoch)
-    }
-
-    /// Commits the open transaction, then starts the next one or finishes the run. All sent records must have been
-    /// acknowledged or have failed.
-    private func commit(_ now: Instant) {
-        guard let transactions, let producer, transactionBegan != nil else { return finish(now) }
-        transactionBegan = nil
-        isEnding = true
-        let bound = LoopBound(self, on: loop)
-        transactions.commit(producer) { result in bound.post { $0.committed(result) } }
-    }
-
-    private func committed(
-        _ result: Result<PerfTestTransactionManager.ProducerIDAndEpoch, ClientError>
-    ) {
-        isEnding = false
-        switch result {
-        case .success(let next): begin(as: next)
-        case .failure(let error):
-            // The transaction's records are not committed, and the producer cannot continue.
+    /// Begins the next transaction after the producer was initialized or has committed, or finishes the run.
+    private func continueAfterTransactionOperation(_ error: ClientError?) {
+        do throws(ClientError) {
+            if let error { throw error }
+            guard completedCount < load.total else { return finish(SystemClock.monotonic()) }
+            try driver.beginTransaction()
+        } catch {
             output.error("The transaction was not committed: \(error.description)")
             failed = max(failed, 1)
             return finish(SystemClock.monotonic())
         }
-        if completedCount >= load.total { finish(SystemClock.monotonic()) } else { scheduleSend() }
+        isEnding = false
+        scheduleSend()
+    }
+
+    /// Commits the open transaction, or finishes a run without transactions.
+    private func commit(_ now: Instant) {
+        guard transactionDuration != nil else { return finish(now) }
+        guard !isEnding else { return }
+        transactionBegan = nil
+        isEnding = true
+        driver.perform(.commit) { [self] in continueAfterTransactionOperation($0) }
     }
 
     private func record() -> ProducerRecord {
@@ -176,7 +171,7 @@ final class ProducerPerfRun {
             for token in delivery.tokens { recordSuccess(sentAt: token, now) }
             completedCount += Int64(delivery.tokens.count)
         }
-        if completedCount >= load.total || isEnding && completedCount == sentCount { commit(now) }
+        if completedCount >= load.total { commit(now) }
     }
 
     /// Counts failed records. Consecutive identical errors are printed only once.

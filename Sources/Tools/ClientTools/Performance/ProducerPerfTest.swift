@@ -64,22 +64,25 @@ package enum ProducerPerfTest: Tool {
         let length = try arguments.number("transaction-duration-ms", in: 1...Int64(Int32.max))
         let admin = try await host.admin(arguments)
         try await admin.requireTopic(load.topic)
-        var transactions: PerfTestTransactionManager?
-        if let id = arguments.identifier("transactional-id")
-            ?? length.map({ _ in Identifier(Self.transactionalID) })
-        {
-            settings.transactionalID = id
-            transactions = try await PerfTestTransactionManager(
-                id, length: .milliseconds(length ?? 3000), admin)
+        settings.transactionalID =
+            arguments.identifier("transactional-id")
+            ?? length.map { _ in Identifier(Self.transactionalID) }
+        let transactionDuration = settings.transactionalID.map { _ in
+            Duration.milliseconds(length ?? 3000)
         }
-        let transactionManager = transactions
+        if let transactionDuration {
+            guard settings.usesSequenceNumbers else {
+                throw .failed("Transactions require acks=all and enable.idempotence=true.")
+            }
+            settings.transactionTimeout = settings.transactionTimeout + transactionDuration
+        }
         let runtime = try host.runtime()
         let output = host.output
         let finalSettings = settings
         let failures = await withCheckedContinuation { continuation in
             runtime.loop.post {
                 let test = ProducerPerfRun(
-                    load, client, finalSettings, transactionManager, runtime, output)
+                    load, client, finalSettings, transactionDuration, runtime, output)
                 test.start { continuation.resume(returning: $0) }
             }
         }

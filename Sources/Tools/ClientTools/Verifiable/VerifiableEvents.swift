@@ -73,7 +73,8 @@ extension ClientError {
             .offsetOutOfRange,
             .limitExceeded, .encodingFailed, .invalidPattern, .missingGroupID, .unacknowledged,
             .recordNotAcquired,
-            .closed:
+            .invalidTransactionState, .transactionAbortable, .transactionFatal, .transactionAborted,
+            .cancelled, .closed:
             return "class org.apache.kafka.common.KafkaException"
         }
         return "class org.apache.kafka.common.errors.\(name)Exception"
