@@ -134,9 +134,10 @@ class FromKafka(Page):
               "--partitions 1 --replication-factor 1")
         shell("printf 'a\\t1\\nb\\t2\\n' | martlet console-producer --bootstrap-server "
               "localhost:9092 --topic orders --reader-property parse.key=true")
-        (before,) = found["What to check first"]
-        # Accept exit status 2, because a warning about the open file limit depends on the machine.
+        (before,) = found["Check the cluster"]
+        # Accept exit status 2, because replacing a single node causes downtime.
         self.assertIn("0 errors", shell(before + " || [ $? -eq 2 ]"))
+        self.assertIn("It is safe to stop any one node now.", shell(found["Replace the nodes"][0]))
         printed = "".join(shell(script) for script in found["Moving topics"])
         self.assertIn("Created topic orders.", printed)
         self.assertIn("orders:0:2\n", printed)

@@ -104,6 +104,7 @@ extension Admin {
                 NodeApiVersions.Entry(key: $0.apiKey, min: $0.minVersion, max: $0.maxVersion)
             },
             supportedFeatures: supported, finalizedFeatures: finalized,
-            finalizedEpoch: response.finalizedFeaturesEpoch)
+            finalizedEpoch: response.finalizedFeaturesEpoch,
+            isMartlet: NodeIdentity(in: response.unknownTaggedFields) != nil)
     }
 }

@@ -48,7 +48,10 @@ public enum Tools {
         ),
         (
             "Move partitions and upgrade",
-            [ReassignPartitionsCommand.self, LeaderElectionCommand.self, FeatureCommand.self]
+            [
+                ReassignPartitionsCommand.self, LeaderElectionCommand.self, FeatureCommand.self,
+                MigrateCommand.self,
+            ]
         ),
         ("Control access", [AclCommand.self, DelegationTokenCommand.self]),
         (

@@ -256,4 +256,6 @@ public struct NodeApiVersions: Hashable, Sendable {
     public let finalizedFeatures: [String: Int16]
     /// The epoch of the finalized features, or -1 if unknown.
     public let finalizedEpoch: Int64
+    /// True if the server is Martlet, which adds its `NodeIdentity` to the response.
+    public var isMartlet = false
 }

@@ -22,12 +22,8 @@ struct NodeInspector: Sendable {
         do {
             node = try NodeConfiguration.parse(properties, hostName: LocalHost.canonicalName)
         } catch {
-            let findings = error.problems.map { problem in
-                HealthFinding(
-                    .error, "configuration", "\(problem.name) prevents the node from starting.",
-                    evidence: problem.description, remedy: "it must be \(problem.allowed)")
-            }
-            return DoctorReport(findings: findings, examined: [("files", 1)])
+            return DoctorReport(
+                findings: error.problems.map(Self.finding), examined: [("files", 1)])
         }
         var findings = node.warnings.map { warning in
             HealthFinding(
@@ -51,14 +47,20 @@ struct NodeInspector: Sendable {
             ])
     }
 
+    static func finding(_ problem: ConfigError) -> HealthFinding {
+        HealthFinding(
+            .error, "configuration", "\(problem.name) prevents the node from starting.",
+            evidence: problem.description, remedy: "it must be \(problem.allowed)")
+    }
+
     // MARK: Directories
 
-    private struct DirectoryCheckResult {
+    struct DirectoryCheckResult {
         var findings: [HealthFinding] = []
         var clusterID: String?
     }
 
-    private func checkDirectories(of node: NodeConfiguration) -> DirectoryCheckResult {
+    func checkDirectories(of node: NodeConfiguration) -> DirectoryCheckResult {
         var found = DirectoryCheckResult()
         for directory in node.directories.sorted() {
             guard host.fileSystem.exists(directory) else {
@@ -239,7 +241,7 @@ struct NodeInspector: Sendable {
     }
 
     /// Reports TLS listeners whose keys or certificates cannot be loaded.
-    private func checkCertificates(of node: NodeConfiguration) -> [HealthFinding] {
+    func checkCertificates(of node: NodeConfiguration) -> [HealthFinding] {
         node.securityProtocols.filter(\.value.isEncrypted).keys.sorted().compactMap { listener in
             let problem: any Error
             do {

@@ -21,10 +21,10 @@ package struct HealthFinding: Hashable, Sendable {
         }
     }
 
-    let severity: Severity
+    package let severity: Severity
     /// The identifier of the check, for use in scripts.
-    let check: String
-    let problem: String
+    package let check: String
+    package let problem: String
     let evidence: String
     let remedy: String
 

@@ -1,0 +1,73 @@
+extension Settings {
+    /// Returns why Martlet accepts a broker setting and ignores it, or nil if the setting has an effect.
+    ///
+    /// - Parameter name: the name of the setting without a listener prefix.
+    public static func reasonForNoEffect(_ name: String) -> String? {
+        if name.hasPrefix("remote.") || name == "follower.fetch.last.tiered.offset.enable" {
+            return "tiered storage is not supported"
+        }
+        return withoutEffect.first { $0.names.contains(name) }?.reason
+    }
+
+    /// The broker settings that Martlet validates and ignores, grouped by reason.
+    public static let withoutEffect: [(reason: String, names: [String])] = [
+        (
+            "Martlet runs one event loop per processor and has no thread pools to size",
+            [
+                "background.threads", "group.coordinator.threads", "log.cleaner.threads",
+                "num.io.threads", "num.network.threads", "num.replica.alter.log.dirs.threads",
+                "num.replica.fetchers", "queued.max.requests", "share.coordinator.threads",
+            ]
+        ),
+        (
+            "it tunes a data structure of Kafka that Martlet does not have",
+            [
+                "delete.records.purgatory.purge.interval.requests",
+                "fetch.purgatory.purge.interval.requests",
+                "group.coordinator.cached.buffer.max.bytes", "log.cleaner.io.buffer.size",
+                "offsets.load.buffer.size", "producer.purgatory.purge.interval.requests",
+                "share.coordinator.cached.buffer.max.bytes", "share.coordinator.load.buffer.size",
+                "share.fetch.purgatory.purge.interval.requests",
+                "transaction.state.log.load.buffer.size",
+            ]
+        ),
+        (
+            "Martlet exports all metrics at /metrics on http.listener",
+            [
+                "controller.performance.always.log.threshold.ms",
+                "controller.performance.sample.period.ms", "kafka.metrics.polling.interval.secs",
+                "metrics.num.samples", "metrics.recording.level", "metrics.sample.window.ms",
+            ]
+        ),
+        (
+            "Martlet throttles replication with a one-second token bucket",
+            [
+                "alter.log.dirs.replication.quota.window.num",
+                "alter.log.dirs.replication.quota.window.size.seconds",
+                "replication.quota.window.num", "replication.quota.window.size.seconds",
+            ]
+        ),
+        (
+            "the coordinators write uncompressed batches without lingering",
+            [
+                "group.coordinator.append.linger.ms", "offsets.topic.compression.codec",
+                "share.coordinator.append.linger.ms",
+                "share.coordinator.state.topic.compression.codec",
+            ]
+        ),
+        (
+            "Martlet uses its own timeouts, which back off",
+            [
+                "controller.socket.timeout.ms", "log.dir.failure.timeout.ms",
+                "socket.connection.setup.timeout.max.ms", "socket.connection.setup.timeout.ms",
+            ]
+        ),
+        (
+            "it selects a part of Java's security library, and Martlet uses OpenSSL",
+            [
+                "ssl.keymanager.algorithm", "ssl.secure.random.implementation",
+                "ssl.trustmanager.algorithm",
+            ]
+        ),
+    ]
+}

@@ -1,0 +1,175 @@
+internal import Client
+internal import ClientAdmin
+internal import Model
+internal import Platform
+internal import ToolIO
+package import ToolKit
+
+/// `martlet migrate`, which supports replacing the nodes of an Apache Kafka cluster in place. It changes nothing.
+package enum MigrateCommand: Tool {
+    package static let name = "migrate"
+    package static let summary =
+        "Check whether Martlet can replace a Kafka cluster, and when a node is safe to stop."
+    package static let synopsis = "(check | status) [options]"
+    package static let scripts: [String] = []
+    package static let maxPositionals = 1
+    package static let helpExitCode = ExitCode.success
+    package static let flags = [
+        Flag.bootstrapServer, Flag.commandConfig,
+        Flag(
+            "controller-config", .value("file"),
+            "Client properties for the controller listener. Defaults to --command-config."),
+        Flag(
+            "config", .value("file"),
+            "check: also check this node's server.properties, key stores and log directories.",
+            letter: "c"),
+        Flag("node", .value("id"), "status: the node to stop. Defaults to every node."),
+        Flag(
+            "wait", .optional("seconds"),
+            "status: wait until stopping is safe, by default for at most 1800 seconds."),
+        Flag(
+            "accept-downtime",
+            "status: ignore a quorum or partitions that have too few replicas to lose the node."),
+        Flag("json", "Print one JSON object instead of text."),
+        Flag.timeout,
+    ]
+
+    private static let defaultWaitSeconds: Int64 = 1_800
+    private static let pollInterval = Duration.milliseconds(500)
+    /// The longest time without a progress line while the reasons for waiting do not change.
+    private static let progressInterval = Duration.seconds(10)
+
+    /// Runs a subcommand. Both exit with 0 if the migration can proceed and with 1 if they could not inspect the
+    /// cluster. `check` exits with 2 for warnings and 3 for errors, and `status` with a `MigrationStatus.Verdict`.
+    package static func run(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let subcommand = arguments.positionals.first
+        guard let subcommand, subcommands.contains(subcommand) else {
+            throw invalidSubcommand(subcommand)
+        }
+        let isCheck = subcommand == "check"
+        let foreign = isCheck ? ["node", "wait", "accept-downtime"] : ["config"]
+        if let flag = foreign.first(where: arguments.has) {
+            throw .usage("Option --\(flag) cannot be used with \(subcommand).")
+        }
+        return isCheck ? try await check(arguments, host) : try await status(arguments, host)
+    }
+
+    private static func observer(
+        _ arguments: Arguments, _ host: ToolContext
+    ) throws(ToolFailure) -> MigrationObserver {
+        let controllerArguments =
+            arguments.has("controller-config")
+            ? arguments.without("command-config").renaming(
+                "controller-config", to: "command-config")
+            : arguments
+        return MigrationObserver(
+            client: try host.clientConfiguration(arguments),
+            controllerClient: try host.clientConfiguration(controllerArguments),
+            runtime: try host.runtime())
+    }
+
+    // MARK: check
+
+    private static func check(
+        _ arguments: Arguments, _ host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let path = arguments.value("config")
+        var report = DoctorReport(findings: [], examined: [("files", 1)])
+        var clusterID: String?
+        if path == nil || arguments.has("bootstrap-server") || arguments.has("command-config") {
+            let observer = try observer(arguments, host)
+            let admin = try await host.diagnosticAdmin(
+                try host.clientConfiguration(arguments), arguments)
+            let inspected = try await MigrationInspector(
+                admin: admin, observer: observer, output: host.output
+            ).inspect()
+            await admin.close()
+            await observer.probe.close()
+            (report, clusterID) = (inspected.report, inspected.status?.clusterID)
+        }
+        if let path {
+            let local = try NodeFileInspector(host: host, path: path).findings(clusterID: clusterID)
+            // The broker reports the settings of its file too.
+            let reported = Set(report.findings.map(\.problem))
+            report.findings += local.filter { !reported.contains($0.problem) }
+        } else {
+            report.findings.append(
+                HealthFinding(
+                    .note, "not-checked",
+                    "Key stores, log directories and controller settings were not checked.",
+                    evidence: "they cannot be read over the network",
+                    remedy: "run this check with --config server.properties on every node"))
+        }
+        report.findings += MigrationChecks.generalNotes
+        for line in arguments.isJSON ? [report.json] : report.lines { host.output.line(line) }
+        return report.exitCode
+    }
+
+    // MARK: status
+
+    private static func status(
+        _ arguments: Arguments, _ host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let node = try arguments.number("node", in: 0...Int64(Int32.max)).map {
+            BrokerID(Int32($0))
+        }
+        let seconds = try arguments.number("wait", in: 1...604_800) ?? defaultWaitSeconds
+        let observer = try observer(arguments, host)
+        let start = SystemClock.monotonic()
+        let deadline = start + .seconds(arguments.has("wait") ? seconds : 0)
+        var progress = (reasons: [String](), printed: start)
+        while true {
+            let outcome = await observe(observer, acceptsDowntime: arguments.has("accept-downtime"))
+            let isLast = SystemClock.monotonic() >= deadline
+            let reasons: [String]
+            switch outcome {
+            case .success(let status):
+                if let node { try requireMember(node, of: status) }
+                let verdict = status.verdict(for: node)
+                guard verdict == .notNow, !isLast else {
+                    let lines =
+                        arguments.isJSON
+                        ? [status.json(for: node).rendered] : status.lines(for: node)
+                    for line in lines { host.output.line(line) }
+                    await observer.probe.close()
+                    return verdict.rawValue
+                }
+                reasons = status.reasons(for: node)
+            case .failure(.unreachable) where !isLast: reasons = ["No broker responds."]
+            case .failure(let failure): throw failure.toolFailure
+            }
+            let now = SystemClock.monotonic()
+            if reasons != progress.reasons || now - progress.printed >= progressInterval {
+                let waited = (now - start).components.seconds
+                for reason in reasons { host.output.error("Waiting (\(waited) s). \(reason)") }
+                progress = (reasons, now)
+            }
+            guard await pause(for: pollInterval) else { return ExitCode.interrupted }
+        }
+    }
+
+    private static func observe(
+        _ observer: MigrationObserver, acceptsDowntime: Bool
+    ) async -> Result<MigrationStatus, MigrationObserver.Failure> {
+        do {
+            let observation = try await observer.observe()
+            return .success(
+                MigrationStatus(
+                    observation.safety, implementations: observation.implementations,
+                    acceptsDowntime: acceptsDowntime))
+        } catch {
+            return .failure(error)
+        }
+    }
+
+    private static func requireMember(_ node: BrokerID, of status: MigrationStatus)
+        throws(ToolFailure)
+    {
+        guard status.listsAllNodes, !status.nodes.contains(where: { $0.id == node }) else { return }
+        throw .failed(
+            "Node \(node.rawValue) is not a broker or voter of this cluster. Its nodes are "
+                + "\(status.nodes.map { "\($0.id.rawValue)" }.joined(separator: ", ")).")
+    }
+}

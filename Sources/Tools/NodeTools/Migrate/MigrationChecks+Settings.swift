@@ -1,0 +1,125 @@
+internal import Configuration
+internal import ToolKit
+
+extension MigrationChecks {
+    /// A setting that names Java classes. Martlet has the behaviour of the classes that ship with Kafka.
+    private struct PlugIn {
+        let name: String
+        /// `error` if the node would not start or would enforce less, and `warning` if it would only lose a function.
+        let severity: HealthFinding.Severity
+        let remedy: String
+    }
+
+    private static let builtInAuthentication =
+        "use the built-in PLAIN, SCRAM, GSSAPI or OAUTHBEARER authentication"
+    private static let metricsEndpoint =
+        "collect the metrics from /metrics on http.listener, in Prometheus format"
+    private static let plugIns =
+        [
+            PlugIn(
+                name: "authorizer.class.name", severity: .error,
+                remedy: "express the rules as ACLs and use StandardAuthorizer"),
+            PlugIn(
+                name: "principal.builder.class", severity: .error,
+                remedy: "use ssl.principal.mapping.rules or sasl.kerberos.principal.to.local.rules"),
+            PlugIn(
+                name: "create.topic.policy.class.name", severity: .error,
+                remedy: "remove the policy, and restrict topic creation with ACLs"),
+            PlugIn(
+                name: "alter.config.policy.class.name", severity: .error,
+                remedy: "remove the policy, and restrict configuration changes with ACLs"),
+            PlugIn(
+                name: "client.quota.callback.class", severity: .error,
+                remedy: "remove the callback, and set user and client quotas with martlet configs"),
+            PlugIn(
+                name: "replica.selector.class", severity: .error,
+                remedy: "use RackAwareReplicaSelector, or remove the setting"),
+            PlugIn(
+                name: "ssl.engine.factory.class", severity: .error,
+                remedy: "remove it, and provide the keys as JKS, PKCS12 or PEM files"),
+            PlugIn(
+                name: "security.providers", severity: .warning,
+                remedy: "remove it, and configure the algorithms in OpenSSL"),
+            PlugIn(name: "metric.reporters", severity: .warning, remedy: metricsEndpoint),
+            PlugIn(name: "kafka.metrics.reporters", severity: .warning, remedy: metricsEndpoint),
+        ]
+        + [
+            "sasl.login.class", "sasl.login.callback.handler.class",
+            "sasl.client.callback.handler.class", "sasl.server.callback.handler.class",
+            "sasl.oauthbearer.jwt.retriever.class", "sasl.oauthbearer.jwt.validator.class",
+        ].map { PlugIn(name: $0, severity: .error, remedy: builtInAuthentication) }
+        + ["group.consumer.assignors", "group.share.assignors", "group.streams.assignors"].map {
+            PlugIn(name: $0, severity: .warning, remedy: "use the built-in assignors")
+        }
+
+    private static let keyStoreTypes: Set<String> = ["JKS", "JCEKS", "PKCS12", "PEM"]
+
+    /// Checks one broker setting that is set explicitly.
+    ///
+    /// - Parameters:
+    ///   - value: nil if the broker hides the value because it is sensitive.
+    ///   - origin: where the setting was found, such as `brokers 1, 2` or a file name.
+    static func finding(setting name: String, value: String?, origin: String) -> HealthFinding? {
+        if name == "zookeeper.connect", value?.isEmpty == false {
+            return zooKeeperMode(evidence: "\(origin): \(name)=\(value ?? "")")
+        }
+        let setting: Setting
+        switch Settings.classify(name) {
+        case .passedThrough: return nil
+        case .unknown(let hint):
+            return HealthFinding(
+                .note, "ignored-setting", "Martlet does not know the setting \(name).",
+                evidence: origin + (hint.map { "; \($0)" } ?? ""),
+                remedy: "remove it, unless Kafka needs it after a rollback")
+        case .known(let known): setting = known
+        }
+        guard let value else { return nil }
+        let evidence = "\(origin): \(name)=\(setting.isSensitive ? "[hidden]" : value)"
+        if let finding = unsupported(setting.name, as: name, value: value, evidence: evidence) {
+            return finding
+        }
+        do {
+            guard try setting.check(value) != setting.defaultText else { return nil }
+        } catch {
+            return HealthFinding(
+                .error, "configuration", "Martlet rejects the value of \(name).",
+                evidence: evidence,
+                remedy: "it must be \(error.allowed)")
+        }
+        return Settings.reasonForNoEffect(setting.name).map { reason in
+            HealthFinding(
+                .note, "ignored-setting", "\(name) has no effect, because \(reason).",
+                evidence: evidence, remedy: "none is needed; keep the setting for a rollback")
+        }
+    }
+
+    /// - Parameter name: `setting` as it was written, which may have a listener prefix.
+    private static func unsupported(
+        _ setting: String, as name: String, value: String, evidence: String
+    ) -> HealthFinding? {
+        if setting == "remote.log.storage.system.enable", value.lowercased() == "true" {
+            return HealthFinding(
+                .error, "tiered-storage",
+                "Tiered storage is enabled, and Martlet does not have it.",
+                evidence: evidence,
+                remedy: "disable remote storage for every topic, then set \(name)=false")
+        }
+        if ["ssl.keystore.type", "ssl.truststore.type"].contains(setting),
+            !keyStoreTypes.contains(value.uppercased())
+        {
+            return HealthFinding(
+                .error, "key-store", "Martlet cannot read a store of type \(value).",
+                evidence: evidence,
+                remedy: "convert it with keytool -importkeystore -deststoretype PKCS12")
+        }
+        guard let plugIn = plugIns.first(where: { $0.name == setting }) else { return nil }
+        let custom = value.split { $0 == "," || $0.isWhitespace }.filter {
+            $0.contains(".") && !$0.hasPrefix("org.apache.kafka.")
+        }
+        guard !custom.isEmpty else { return nil }
+        return HealthFinding(
+            plugIn.severity, "java-plug-in",
+            "Martlet cannot load the Java class \(custom.joined(separator: ", ")).",
+            evidence: evidence, remedy: plugIn.remedy)
+    }
+}

@@ -1,0 +1,150 @@
+internal import Client
+internal import ClientAdmin
+internal import Metadata
+internal import Model
+internal import ToolKit
+
+/// The rules of `martlet migrate check`, as pure functions from a cluster's state to findings. An error blocks the
+/// migration. A warning describes downtime, a lost function or a check that could not run. A note describes a change.
+enum MigrationChecks {
+    /// Kafka 4.0-IV0. A broker that does not support this level is older than Kafka 4.
+    private static let firstLevelOfKafka4: Int16 = 22
+
+    /// The changes that every migrated cluster sees.
+    static let generalNotes = [
+        HealthFinding(
+            .note, "durability", "Martlet syncs to disk before it acknowledges an acks=all write.",
+            evidence: "log.flush.before.ack is true by default",
+            remedy: "if the disks sync too slowly for your producers, set it to false"),
+        HealthFinding(
+            .note, "monitoring", "Martlet has no JMX port.",
+            evidence: "it serves /metrics on http.listener, by default 127.0.0.1:9644",
+            remedy: "set http.listener and add it to your monitoring before you replace a node"),
+    ]
+
+    static func zooKeeperMode(evidence: String) -> HealthFinding {
+        HealthFinding(
+            .error, "zookeeper",
+            "The cluster runs in ZooKeeper mode, and Martlet supports only KRaft.",
+            evidence: evidence,
+            remedy: "migrate to KRaft with Kafka 3.9 (KIP-866), then upgrade to Kafka 4")
+    }
+
+    /// Returns an error if a broker runs in ZooKeeper mode. Only a KRaft broker reports `metadata.version`.
+    static func mode(_ versions: NodeApiVersions) -> HealthFinding? {
+        guard versions.finalizedFeatures[FeatureName.metadataVersion] == nil else { return nil }
+        return zooKeeperMode(evidence: "the broker reports no metadata.version")
+    }
+
+    /// Returns an error for each finalized feature level that this build does not support.
+    static func features(_ finalized: [String: Int16]) -> [HealthFinding] {
+        finalized.sorted { $0.key < $1.key }.compactMap { name, level in
+            let supported = BootstrapRecords.finalizable.first { $0.name == name }?.levels ?? 0...0
+            guard !supported.contains(level) else { return nil }
+            let isMetadata = name == FeatureName.metadataVersion
+            let text = { isMetadata ? MetadataVersionName.text($0) : "\($0)" }
+            let remedy =
+                if level < supported.lowerBound {
+                    "raise it with kafka-features.sh upgrade"
+                } else if isMetadata {
+                    "use a newer release of Martlet, because Kafka cannot lower metadata.version"
+                } else {
+                    "lower it with kafka-features.sh downgrade, or use a newer release of Martlet"
+                }
+            return HealthFinding(
+                .error, isMetadata ? "metadata-version" : "feature-level",
+                "Martlet does not support \(name) \(text(level)).",
+                evidence:
+                    "it supports \(text(supported.lowerBound)) to \(text(supported.upperBound))",
+                remedy: remedy)
+        }
+    }
+
+    /// Checks the nodes' releases, and whether the nodes can be stopped one at a time.
+    static func nodes(_ status: MigrationStatus) -> [HealthFinding] {
+        var findings: [HealthFinding] = []
+        let old = status.nodes.filter {
+            guard case .kafka(let level?) = $0.implementation else { return false }
+            return level < firstLevelOfKafka4
+        }
+        if !old.isEmpty {
+            findings.append(
+                HealthFinding(
+                    .warning, "kafka-version", "Replacing nodes older than Kafka 4 is not tested.",
+                    evidence: StopSafety.examples(
+                        old.map { "node \($0.id.rawValue): \($0.implementation.title)" }),
+                    remedy: "upgrade the cluster to Kafka 4 first"))
+        }
+        func evidence(permanent: Bool) -> String? {
+            let reasons = status.nodes.flatMap { node in
+                node.obstacles.filter { $0.isPermanent == permanent }.map {
+                    "Node \(node.id.rawValue): \($0.reason)"
+                }
+            }
+            return reasons.isEmpty ? nil : reasons.prefix(3).joined(separator: " ")
+        }
+        if let evidence = evidence(permanent: true) {
+            findings.append(
+                HealthFinding(
+                    .warning, "downtime", "Replacing some nodes causes downtime.",
+                    evidence: evidence,
+                    remedy: "use three controllers and more replicas than min.insync.replicas, "
+                        + "or plan a maintenance window"))
+        }
+        if let evidence = evidence(permanent: false) {
+            findings.append(
+                HealthFinding(
+                    .warning, "health", "Some nodes cannot be stopped safely now.",
+                    evidence: evidence,
+                    remedy:
+                        "run martlet doctor, and start the migration when the cluster is healthy"))
+        }
+        return findings
+    }
+
+    /// Returns an error if any topic has `remote.storage.enable=true`.
+    static func tieredTopics(_ remoteStorage: [Identifier: String]) -> HealthFinding? {
+        let tiered = remoteStorage.filter { $0.value == "true" }.keys.sorted()
+        guard !tiered.isEmpty else { return nil }
+        return HealthFinding(
+            .error, "tiered-topics", "Martlet cannot read the remote segments of tiered topics.",
+            evidence: "remote.storage.enable=true for \(StopSafety.examples(tiered))",
+            remedy: "set remote.log.copy.disable=true and wait until the remote segments expire, "
+                + "then set remote.storage.enable=false and remote.log.delete.on.disable=true")
+    }
+
+    /// Reports partitions that start with a message format from before Kafka 0.11, and those that could not be read.
+    static func messageFormats(_ formats: Admin.MessageFormats) -> [HealthFinding] {
+        var old: [TopicPartition] = []
+        var unread: [(partition: TopicPartition, error: ClientError)] = []
+        for (partition, result) in formats.sorted(by: { $0.key < $1.key }) {
+            switch result {
+            case .success(let magic?) where magic < 2: old.append(partition)
+            case .success: break
+            case .failure(let error): unread.append((partition, error))
+            }
+        }
+        var findings = old.isEmpty ? [] : [oldMessageFormat(in: StopSafety.examples(old))]
+        if let first = unread.first {
+            let subject = "message format of \(StopSafety.examples(unread.map(\.partition)))"
+            findings.append(notChecked(subject, first.error, permission: "Read on the topics"))
+        }
+        return findings
+    }
+
+    static func oldMessageFormat(in place: String) -> HealthFinding {
+        HealthFinding(
+            .error, "message-format", "Martlet cannot read message formats v0 and v1.",
+            evidence: "records from before Kafka 0.11 are in \(place)",
+            remedy: "let retention or delete-records remove them, or copy the topic to a new one")
+    }
+
+    static func notChecked(_ subject: String, _ error: ClientError, permission: String)
+        -> HealthFinding
+    {
+        HealthFinding(
+            .warning, "not-checked", "The \(subject) could not be checked.",
+            evidence: error.description,
+            remedy: "run the check again when the cluster is healthy, as a user with \(permission)")
+    }
+}

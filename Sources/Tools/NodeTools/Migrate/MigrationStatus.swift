@@ -1,0 +1,132 @@
+internal import Client
+internal import ClientAdmin
+internal import Model
+internal import ToolIO
+internal import ToolKit
+
+/// The result of `martlet migrate status`: each node's implementation, and whether the node can be stopped.
+struct MigrationStatus: Sendable {
+    /// The answer to whether nodes can be stopped. The raw value is the tool's exit code.
+    enum Verdict: Int32, Sendable {
+        case safe = 0
+        case notNow = 2
+        /// Stopping a node causes downtime in this cluster, however long the operator waits.
+        case never = 3
+
+        init(_ obstacles: [StopObstacle]) {
+            self =
+                obstacles.isEmpty
+                ? .safe : obstacles.contains(where: \.isPermanent) ? .never : .notNow
+        }
+    }
+
+    struct Node: Sendable {
+        let id: BrokerID
+        let isBroker: Bool
+        let isController: Bool
+        let isActiveController: Bool
+        let implementation: NodeImplementation
+        let obstacles: [StopObstacle]
+
+        var roles: [String] { (isBroker ? ["broker"] : []) + (isController ? ["controller"] : []) }
+    }
+
+    let clusterID: String
+    /// The brokers and voters, sorted by ID.
+    let nodes: [Node]
+    /// False if the quorum could not be described, in which case `nodes` lacks the dedicated controllers.
+    let listsAllNodes: Bool
+
+    /// - Parameter acceptsDowntime: if true, the status omits the obstacles that waiting does not remove.
+    init(
+        _ safety: StopSafety, implementations: [BrokerID: NodeImplementation], acceptsDowntime: Bool
+    ) {
+        var quorum: QuorumDescription?
+        if case .success(let described) = safety.snapshot.quorum { quorum = described }
+        let brokers = Set(safety.snapshot.cluster.nodes.map(\.id))
+        let voters = Set(quorum?.voters.map(\.id) ?? [])
+        clusterID = safety.snapshot.cluster.clusterID
+        listsAllNodes = quorum != nil
+        nodes = brokers.union(voters).sorted().map { id in
+            Node(
+                id: id, isBroker: brokers.contains(id), isController: voters.contains(id),
+                isActiveController: quorum?.leaderID == id,
+                implementation: implementations[id] ?? .unknown(reason: "the node did not respond"),
+                obstacles: safety.obstacles(toStopping: id).filter {
+                    !(acceptsDowntime && $0.isPermanent)
+                })
+        }
+    }
+
+    /// Returns the verdict for one node, or the worst verdict of all nodes if `id` is nil.
+    func verdict(for id: BrokerID?) -> Verdict {
+        let selected = selection(id)
+        return selected.isEmpty ? .notNow : Verdict(selected.flatMap(\.obstacles))
+    }
+
+    private func selection(_ id: BrokerID?) -> [Node] { nodes.filter { id == nil || $0.id == id } }
+
+    /// Returns one line for each reason not to stop the node `id`, or any node if `id` is nil.
+    func reasons(for id: BrokerID?) -> [String] {
+        if let id, selection(id).isEmpty {
+            return [
+                "Node \(id.rawValue): It is not a broker, and the controller quorum could not be read."
+            ]
+        }
+        return selection(id).flatMap { node in
+            node.obstacles.map { "Node \(node.id.rawValue): \($0.reason)" }
+        }
+    }
+
+    /// Returns the table of all nodes, followed by the reasons and the verdict for `id`.
+    func lines(for id: BrokerID?) -> [String] {
+        let rows = nodes.map { node in
+            [
+                "\(node.id.rawValue)",
+                node.roles.joined(separator: ",") + (node.isActiveController ? " (active)" : ""),
+                node.implementation.title, node.obstacles.isEmpty ? "yes" : "no",
+            ]
+        }
+        var lines =
+            TextFormatting.aligned([["NODE", "ROLES", "RUNS", "SAFE-TO-STOP"]] + rows) + [""]
+        for node in nodes {
+            guard case .unknown(let reason) = node.implementation else { continue }
+            lines.append("The implementation of node \(node.id.rawValue) is unknown: \(reason).")
+        }
+        let migrated = nodes.count { $0.implementation == .martlet }
+        lines.append("Martlet runs on \(migrated) of \(nodes.count) nodes.")
+        let subject = id.map { "node \($0.rawValue)" }
+        let conclusion =
+            switch verdict(for: id) {
+            case .safe: "It is safe to stop \(subject ?? "any one node") now."
+            case .notNow: "It is not safe to stop \(subject ?? "some nodes") now."
+            case .never:
+                "Stopping \(subject ?? "some nodes") causes downtime. Add replicas or controllers, "
+                    + "or pass --accept-downtime."
+            }
+        return lines + reasons(for: id) + [conclusion]
+    }
+
+    func json(for id: BrokerID?) -> JSONOutputValue {
+        .object([
+            ("clusterId", .text(clusterID)), ("isSafeToStop", .flag(verdict(for: id) == .safe)),
+            ("nodes", .list(nodes.map(Self.json))),
+        ])
+    }
+
+    private static func json(_ node: Node) -> JSONOutputValue {
+        let obstacles: [JSONOutputValue] = node.obstacles.map {
+            .object([
+                ("check", .text($0.check)), ("reason", .text($0.reason)),
+                ("isPermanent", .flag($0.isPermanent)),
+            ])
+        }
+        return .object([
+            ("id", .number(Int64(node.id.rawValue))),
+            ("roles", .list(node.roles.map { .text($0) })),
+            ("isActiveController", .flag(node.isActiveController)),
+            ("implementation", .text(node.implementation.name)),
+            ("isSafeToStop", .flag(node.obstacles.isEmpty)), ("obstacles", .list(obstacles)),
+        ])
+    }
+}

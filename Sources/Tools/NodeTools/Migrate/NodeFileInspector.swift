@@ -1,0 +1,67 @@
+internal import Configuration
+internal import LogStorage
+internal import Networking
+internal import Platform
+internal import Ports
+internal import TextFormats
+internal import ToolKit
+
+/// The part of `martlet migrate check` that reads a node's `server.properties`, key stores and log directories. It opens
+/// every file read-only and takes no lock, so Kafka may be running on the directories.
+struct NodeFileInspector: Sendable {
+    let host: ToolContext
+    let path: String
+
+    /// - Parameter clusterID: the ID of the running cluster, if it was inspected too.
+    func findings(clusterID: String?) throws(ToolFailure) -> [HealthFinding] {
+        let properties = try host.nodeProperties(ofFile: path)
+        var findings: [HealthFinding] = []
+        var explained: Set<String> = []
+        for name in properties.keys {
+            guard
+                let finding = MigrationChecks.finding(
+                    setting: name, value: properties[name], origin: path)
+            else { continue }
+            findings.append(finding)
+            if finding.severity == .error { explained.insert(name) }
+        }
+        // A file for ZooKeeper mode lacks the KRaft settings, and listing those would only hide the cause.
+        guard !explained.contains("zookeeper.connect") else { return findings }
+        let node: NodeConfiguration
+        do {
+            node = try NodeConfiguration.parse(properties, hostName: LocalHost.canonicalName)
+        } catch {
+            return findings
+                + error.problems.filter { !explained.contains($0.name) }.map(NodeInspector.finding)
+        }
+        let inspector = NodeInspector(host: host, path: path)
+        let directories = inspector.checkDirectories(of: node)
+        findings += directories.findings + inspector.checkCertificates(of: node)
+        if let clusterID, let found = directories.clusterID, found != clusterID {
+            findings.append(
+                HealthFinding(
+                    .error, "other-cluster", "The node in \(path) belongs to another cluster.",
+                    evidence: "its directories belong to \(found), the brokers to \(clusterID)",
+                    remedy: "correct --bootstrap-server or --config"))
+        }
+        return findings + node.logDirectories.filter(host.fileSystem.exists).flatMap(messageFormats)
+    }
+
+    /// Checks the first batch of every segment. A follower can have older segments than its leader.
+    private func messageFormats(in directory: String) -> [HealthFinding] {
+        do {
+            let old = try LegacyMessageDetector.partitions(in: directory, on: host.fileSystem)
+            guard !old.isEmpty else { return [] }
+            return [
+                MigrationChecks.oldMessageFormat(in: "\(directory): \(StopSafety.examples(old))")
+            ]
+        } catch {
+            return [
+                HealthFinding(
+                    .warning, "not-checked", "The segments in \(directory) could not be checked.",
+                    evidence: "\(error)",
+                    remedy: "run the check as the user that owns the directory")
+            ]
+        }
+    }
+}
