@@ -281,7 +281,7 @@ class DynamicQuorum(UnderLoad):
         shown = cluster.tool("remove-controller", "-i", "11", "-d", before[11], "--dry-run").stdout
         self.assertEqual(
             shown.strip(),
-            f"DRY RUN of removing  KRaft controller 11 with directory id {before[11]}")
+            f"DRY RUN of removing KRaft controller 11 with directory id {before[11]}")
         nobody = run("metadata-quorum", "--bootstrap-server", "127.0.0.1:1", "remove-controller",
                      "-i", "11", "-d", before[11], check=False)
         self.assert_rejected(nobody, "127.0.0.1:1")

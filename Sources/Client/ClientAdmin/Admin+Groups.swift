@@ -153,7 +153,9 @@ extension Admin {
                     request.groupsNames = [id]
                     let response = try await send(request, to: .node(node.id), within: remaining)
                         .message
-                    for result in response.results { try result.errorCode.check() }
+                    for result in response.results {
+                        try result.errorCode.check(result.errorMessage)
+                    }
                 }
                 results.append((id, nil))
             } catch {

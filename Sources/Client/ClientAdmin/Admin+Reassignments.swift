@@ -117,6 +117,21 @@ extension Admin {
         }
     }
 
+    /// Removes the registration of a permanently decommissioned controller (KIP-1312), so that its supported features
+    /// no longer limit upgrades. Stop the controller first, because a running controller registers again.
+    ///
+    /// - Throws: `rejected` with UNSUPPORTED_VERSION below `metadata.version` 4.4-IV2, CONTROLLER_ID_NOT_REGISTERED for
+    ///   an unknown ID, or INVALID_REQUEST for the active controller.
+    public func unregisterController(_ controller: BrokerID) async throws(ClientError) {
+        try await retrying("unregistering controller \(controller.rawValue)") {
+            remaining throws(ClientError) -> Void in
+            var request = UnregisterControllerRequest()
+            request.controllerID = controller.rawValue
+            let response = try await send(request, to: .controller, within: remaining).message
+            try response.errorCode.check(response.errorMessage)
+        }
+    }
+
     /// Removes the registration of a permanently decommissioned broker.
     public func unregisterBroker(_ broker: BrokerID) async throws(ClientError) {
         try await retrying("unregistering broker \(broker.rawValue)") {

@@ -44,6 +44,6 @@ extension MetadataRecord {
         return writer.finish()
     }
 
-    /// The record's highest version, which is the one that a cluster at metadata.version 30 (4.3-IV0) writes.
+    /// The record's highest version, which is the one that a cluster at the newest `metadata.version` writes.
     public var defaultVersion: Int16 { validVersions.upperBound }
 }

@@ -301,8 +301,11 @@ package final class ControlPlane {
 }
 
 extension MetadataRecord {
-    fileprivate var isFeatureLevel: Bool {
-        if case .featureLevel = self { true } else { false }
+    fileprivate var affectsControllerRegistration: Bool {
+        switch self {
+        case .featureLevel, .unregisterController: true
+        default: false
+        }
     }
 }
 
@@ -326,8 +329,10 @@ extension ControlPlane: QuorumListener {
         for batch in batches {
             controller?.committed(batch.records, endingAt: batch.position)
         }
-        if batches.contains(where: { $0.records.contains(where: \.isFeatureLevel) }) {
-            // A higher metadata.version may support the controller registration that was rejected before.
+        if batches.contains(where: { $0.records.contains(where: \.affectsControllerRegistration) })
+        {
+            // A higher metadata.version may support the controller registration that was rejected before, and a
+            // running controller registers again after it was unregistered.
             controllerRegistration?.register()
         }
         publishKRaftVersion()

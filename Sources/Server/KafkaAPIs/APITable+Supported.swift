@@ -129,8 +129,8 @@ extension APITable {
             APIEntry(.syncGroup, 0...5, on: broker, SyncGroupHandler.handle),
             APIEntry(.describeGroups, 0...6, on: broker, DescribeGroupsHandler.handle),
             APIEntry(.listGroups, 0...5, on: broker, ListGroupsHandler.handle),
-            APIEntry(.deleteGroups, 0...2, on: broker, DeleteGroupsHandler.handle),
-            APIEntry(.txnOffsetCommit, 0...5, on: broker, TxnOffsetCommitHandler.handle),
+            APIEntry(.deleteGroups, 0...3, on: broker, DeleteGroupsHandler.handle),
+            APIEntry(.txnOffsetCommit, 0...6, on: broker, TxnOffsetCommitHandler.handle),
             APIEntry(.offsetDelete, 0...0, on: broker, OffsetDeleteHandler.handle),
             APIEntry(
                 .consumerGroupHeartbeat, 0...1, on: broker, ConsumerGroupHeartbeatHandler.handle),
@@ -139,9 +139,9 @@ extension APITable {
             APIEntry(.shareGroupHeartbeat, 1...1, on: broker, ShareGroupHeartbeatHandler.handle),
             APIEntry(.shareGroupDescribe, 1...1, on: broker, ShareGroupDescribeHandler.handle),
             APIEntry(
-                .streamsGroupHeartbeat, 0...0, on: broker, StreamsGroupHeartbeatHandler.handle),
+                .streamsGroupHeartbeat, 0...1, on: broker, StreamsGroupHeartbeatHandler.handle),
             APIEntry(
-                .streamsGroupDescribe, 0...0, on: broker, StreamsGroupDescribeHandler.handle),
+                .streamsGroupDescribe, 0...1, on: broker, StreamsGroupDescribeHandler.handle),
             APIEntry(
                 .describeShareGroupOffsets, 0...1, on: broker,
                 DescribeShareGroupOffsetsHandler.handle),

@@ -15,6 +15,12 @@ extension Controller {
             if let validationError = Self.validationError(in: rule) {
                 return ControllerError(.invalidRequest, validationError)
             }
+            // Kafka 4.3 compares a range with the client's address as text, so it would not enforce a DENY rule.
+            if rule.host.text.contains("/"), !image.metadataVersion.hasCIDRACLs {
+                return ControllerError(
+                    .unsupportedVersion,
+                    "An ACL for a CIDR range requires metadata.version 4.4-IV1 or later")
+            }
             guard known.insert(rule).inserted else { return nil }
             let id = UUID.random { random.next() }
             records.append(.accessControlEntry(AccessControlEntryRecord(id, rule)))

@@ -162,7 +162,7 @@ extension Controller {
     }
 }
 
-// MARK: - Controller registration and broker unregistration
+// MARK: - Controller registration and node unregistration
 
 extension Controller {
     /// Registers a controller (KIP-919).
@@ -180,6 +180,32 @@ extension Controller {
             return ControllerResult([], ())
         }
         return ControllerResult([.registerController(registration.record)], ())
+    }
+
+    /// Removes a controller's registration (KIP-1312), so that its supported features no longer limit upgrades. A
+    /// controller that is still running registers again.
+    public func unregisterController(
+        _ id: BrokerID
+    ) throws(ControllerError) -> ControllerResult<Void> {
+        guard id != settings.nodeID else {
+            throw ControllerError(
+                .invalidRequest,
+                "Controller \(id.rawValue) is the active controller. Stop it before you unregister it"
+            )
+        }
+        guard image.metadataVersion.hasControllerUnregistration else {
+            throw ControllerError(
+                .unsupportedVersion,
+                "Unregistering a controller requires metadata.version 4.4-IV2 or later")
+        }
+        guard image.controller(id) != nil else {
+            throw ControllerError(
+                .controllerIdNotRegistered,
+                "Controller ID \(id.rawValue) is not currently registered")
+        }
+        var record = UnregisterControllerRecord()
+        record.controllerID = id.rawValue
+        return ControllerResult([.unregisterController(record)], ())
     }
 
     /// Permanently removes a broker's registration (KIP-631). The broker stays in the partitions' replica lists.

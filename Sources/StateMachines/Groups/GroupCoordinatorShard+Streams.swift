@@ -54,6 +54,7 @@ extension GroupCoordinatorShard {
             member, request, plan, isReplaced: isReplaced, hasTopology: hasTopology, &draft,
             &context)
         updateTimeouts(of: next, inStreams: id, &context)
+        streams.updateProgress(from: request, in: draft.group, plan)
         if request.requestsShutdown { streams.requestShutdown(id, by: next.id) }
         let reply = reply(to: request, before, next, draft.group, plan, context)
         context.reply(ticket, .streams(reply), afterWriting: draft.records)
@@ -245,6 +246,8 @@ extension GroupCoordinatorShard {
 
     /// Describes a streams group for StreamsGroupDescribe. Returns nil if no streams group has this ID.
     public func describeStreams(_ group: Identifier) -> DescribedStreamsGroup? {
-        streams.groups[group].map { DescribedStreamsGroup($0, image) }
+        streams.groups[group].map {
+            DescribedStreamsGroup($0, progress: streams.progress[group] ?? [:], image)
+        }
     }
 }

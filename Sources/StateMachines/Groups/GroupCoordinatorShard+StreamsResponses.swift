@@ -11,9 +11,20 @@ extension GroupCoordinatorShard {
         reply.memberID = member.id
         reply.epoch = member.epoch
         reply.interval = interval(of: group, member, plan, context)
-        reply.offsetInterval = context.settings.streams.offsetInterval
-        reply.acceptableLag = context.settings.streams.acceptableLag
+        let settings = context.settings.streams
+        func override(_ name: String) -> Int64? {
+            image.config(name, of: ConfigResource(.group, group.id)).flatMap { Int64($0) }
+        }
+        reply.offsetInterval =
+            override("streams.task.offset.interval.ms").map { .milliseconds($0) }
+            ?? settings.offsetInterval
+        reply.acceptableLag = override("streams.acceptable.recovery.lag") ?? settings.acceptableLag
         reply.statuses = statuses(of: group, member, plan, context)
+        if request.supportsMissingTagsStatus,
+            let status = missingTagsStatus(of: member, in: group, settings)
+        {
+            reply.statuses.append(status)
+        }
         reply.missingTopics = plan.missing
         // An older epoch or different owned tasks indicate that the member missed the last response.
         let hasMissedResponse =
@@ -25,6 +36,19 @@ extension GroupCoordinatorShard {
         reply.endpointEpoch = group.endpointEpoch
         if group.endpointEpoch != request.endpointEpoch { reply.endpoints = group.endpoints(image) }
         return reply
+    }
+
+    /// Returns a status that lists the tags for rack-aware assignment that the member lacks, or nil if it has all.
+    private func missingTagsStatus(
+        of member: StreamsMember, in group: StreamsGroup, _ settings: StreamsGroupSettings
+    ) -> StreamsStatus? {
+        let required = StreamsAssignmentConfig(of: group.id, image, settings).tags
+        let missing = required.filter { member.tags[$0] == nil }
+        guard !missing.isEmpty else { return nil }
+        return StreamsStatus(
+            .missingClientTags,
+            "The member lacks client tags that rack-aware standby assignment requires: "
+                + "[\(missing.joined(separator: ", "))]. Set client.tag.<name> for each of them.")
     }
 
     private func statuses(

@@ -41,11 +41,13 @@ extension GroupCoordinatorShard {
             return group.validateMemberAndGeneration(identity)
         }
         guard consumers.has(request.groupID) || streams.has(request.groupID) else {
-            return identity.generation < 0 ? nil : .illegalGeneration
+            if identity.generation < 0 { return nil }
+            return request.supportsTransactionalEpochErrors ? .groupIdNotFound : .illegalGeneration
         }
         let validationError =
             streams.has(request.groupID)
             ? streams.validationError(of: request) : consumers.validationError(of: request)
+        if request.supportsTransactionalEpochErrors { return validationError }
         return validationError == .staleMemberEpoch ? .illegalGeneration : validationError
     }
 

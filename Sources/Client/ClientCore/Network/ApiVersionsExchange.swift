@@ -23,7 +23,16 @@ package enum ApiVersionsExchange {
         return request
     }
 
-    static func frame(version: Int16, correlationID: Int32, clientID: Identifier) -> SharedBytes {
+    /// Encodes the request. From v5, a broker rejects it unless it has the `expected` IDs (KIP-1242).
+    static func frame(
+        version: Int16, correlationID: Int32, clientID: Identifier,
+        expected: (clusterID: String, nodeID: BrokerID)? = nil
+    ) -> SharedBytes {
+        var request = request
+        if let expected {
+            request.clusterID = expected.clusterID
+            request.nodeID = expected.nodeID.rawValue
+        }
         do {
             return try OutgoingRequest(request).frame(
                 version: version, correlationID: correlationID, clientID: clientID)
@@ -41,6 +50,11 @@ package enum ApiVersionsExchange {
             let code = ErrorCode(rawValue: try ahead.int16())
             guard code == .unsupportedVersion else {
                 let response = try ApiVersionsResponse(from: &reader, version: version)
+                guard response.errorCode != .rebootstrapRequired else {
+                    return .unusable(
+                        reason: "the address belongs to another broker or cluster "
+                            + "(REBOOTSTRAP_REQUIRED). Check DNS and advertised.listeners")
+                }
                 guard response.errorCode == .none else {
                     return .unusable(reason: "ApiVersions failed with \(response.errorCode)")
                 }

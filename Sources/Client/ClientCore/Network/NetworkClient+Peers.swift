@@ -67,14 +67,23 @@ extension NetworkClient {
 
     /// Returns an error message if the connection to `peer` reached the wrong node or cluster, and nil otherwise.
     func mismatch(of versions: NodeVersions, with peer: Peer) -> String? {
-        let expected: BrokerID?
-        switch peer {
-        case .bootstrap: return nil
-        case .node(let id): expected = id
-        case .coordinator: expected = coordinatorID
-        }
-        return versions.identity?.mismatch(nodeID: expected, clusterID: clusterID)
+        if case .bootstrap = peer { return nil }
+        return versions.identity?.mismatch(nodeID: nodeID(of: peer), clusterID: clusterID)
             .map { "\($0). Check DNS and advertised.listeners" }
+    }
+
+    /// Returns the IDs that the server at the address of `peer` must have, or nil unless both are known (KIP-1242).
+    func expectedIdentity(of peer: Peer) -> (clusterID: String, nodeID: BrokerID)? {
+        guard let clusterID, let nodeID = nodeID(of: peer), nodeID.rawValue >= 0 else { return nil }
+        return (clusterID, nodeID)
+    }
+
+    private func nodeID(of peer: Peer) -> BrokerID? {
+        switch peer {
+        case .bootstrap: nil
+        case .node(let id): id
+        case .coordinator: coordinatorID
+        }
     }
 
     private func reusableBootstrapConnection(_ address: ServerAddress, as id: BrokerID) -> Int? {

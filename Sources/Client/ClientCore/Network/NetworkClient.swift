@@ -155,7 +155,8 @@ extension NetworkClient {
     ) {
         let correlation = connections[index].takeCorrelationID()
         let frame = ApiVersionsExchange.frame(
-            version: version, correlationID: correlation, clientID: configuration.clientID)
+            version: version, correlationID: correlation, clientID: configuration.clientID,
+            expected: expectedIdentity(of: connections[index].peer))
         effects.append(.send(id, frame))
         connections[index].inFlight.append(
             NodeConnection.InFlightRequest(

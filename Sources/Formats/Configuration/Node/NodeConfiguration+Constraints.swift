@@ -59,6 +59,8 @@ extension NodeConfiguration.NodeConfigurationParser {
         ("group.streams.min.session.timeout.ms", "group.streams.session.timeout.ms"),
         ("group.streams.session.timeout.ms", "group.streams.max.session.timeout.ms"),
         ("group.streams.num.standby.replicas", "group.streams.max.standby.replicas"),
+        ("group.streams.num.warmup.replicas", "group.streams.max.warmup.replicas"),
+        ("group.streams.min.task.offset.interval.ms", "group.streams.task.offset.interval.ms"),
         ("log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
     ]
 

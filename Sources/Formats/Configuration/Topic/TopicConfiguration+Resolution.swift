@@ -8,7 +8,13 @@ extension TopicConfiguration {
             let hint = Settings.closestName(to: name, in: Settings.topic)
             throw ConfigError(unknownToTopics: name, nearest: hint)
         }
-        return try setting.check(value)
+        let canonical = try setting.check(value)
+        // Kafka does not start without tiered storage if a topic has this setting, so it would prevent a rollback.
+        if name == "remote.storage.enable", canonical == "true" {
+            throw ConfigError(
+                name, value: value, allowed: "false, because tiered storage is not supported yet")
+        }
+        return canonical
     }
 
     /// Validates a topic's complete set of overrides, individually and in combination, and returns the canonical

@@ -8,7 +8,7 @@ internal import WireMessages
 extension StreamsHeartbeat {
     typealias Wire = StreamsGroupHeartbeatRequest
 
-    init(_ wire: Wire, from client: GroupClientInfo) {
+    init(_ wire: Wire, version: Int16, from client: GroupClientInfo) {
         self.init(wire.groupID)
         memberID = wire.memberID
         epoch = wire.memberEpoch
@@ -25,6 +25,9 @@ extension StreamsHeartbeat {
         tags = wire.clientTags.map { tags in
             Dictionary(tags.map { ($0.key, $0.value) }) { _, last in last }
         }
+        supportsMissingTagsStatus = version >= 1
+        taskOffsets = wire.taskOffsets?.map(Self.offset)
+        taskEndOffsets = wire.taskEndOffsets?.map(Self.offset)
         let kinds = [wire.activeTasks, wire.standbyTasks, wire.warmupTasks]
         isOwnedIncomplete = kinds.contains { $0 == nil } && kinds.contains { $0 != nil }
         if let active = wire.activeTasks, let standby = wire.standbyTasks,
@@ -34,6 +37,10 @@ extension StreamsHeartbeat {
                 active: Self.tasks(active), standby: Self.tasks(standby),
                 warmup: Self.tasks(warmup))
         }
+    }
+
+    private static func offset(_ wire: Wire.TaskOffset) -> StreamsTaskOffset {
+        StreamsTaskOffset(task: TaskID(wire.subtopologyID, wire.partition), offset: wire.offset)
     }
 
     private static func tasks(_ ids: [Wire.TaskIds]) -> Set<TaskID> {

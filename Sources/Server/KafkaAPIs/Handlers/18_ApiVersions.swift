@@ -9,15 +9,16 @@ internal import ServerCore
 internal import Wire
 internal import WireMessages
 
-/// The handler for ApiVersions (v0 to v4), which returns the supported version range of each API (KIP-35).
+/// The handler for ApiVersions (v0 to v5), which returns the supported version range of each API (KIP-35).
 ///
 /// A request in an unsupported version receives a v0 response with UNSUPPORTED_VERSION and the supported range of
 /// ApiVersions, so that the client can retry.
 ///
 /// - v3: adds the client's software name and version (KIP-511), and returns feature levels (KIP-584).
 /// - v4: includes features whose minimum level is 0.
+/// - v5: adds the cluster ID and node ID that the client expects, to detect misrouted connections (KIP-1242).
 enum ApiVersionsHandler {
-    static let versions: ClosedRange<Int16> = 0...4
+    static let versions: ClosedRange<Int16> = 0...5
     /// The lowest advertised Produce version. The broker rejects versions below 3, but some librdkafka versions require
     /// v0 to be advertised (KAFKA-18659).
     static let advertisedMinProduceVersion: Int16 = 0
@@ -36,9 +37,9 @@ enum ApiVersionsHandler {
             return
         }
         let request: ApiVersionsRequest = try scope.request()
-        guard context.version < 3 || isValid(request) else {
+        if let error = validationError(of: request, scope) {
             var response = ApiVersionsResponse()
-            response.errorCode = .invalidRequest
+            response.errorCode = error
             context.respond(response)
             return
         }
@@ -55,6 +56,25 @@ enum ApiVersionsHandler {
             response.unknownTaggedFields = [identity.field]
         }
         context.respond(response)
+    }
+
+    /// Returns INVALID_REQUEST for a malformed request, REBOOTSTRAP_REQUIRED if the client expects another cluster or
+    /// broker at this address, and otherwise nil. As in Kafka, controller listeners do not compare the IDs.
+    private static func validationError(
+        of request: ApiVersionsRequest, _ scope: RequestScope
+    ) -> ErrorCode? {
+        guard scope.context.version >= 3 else { return nil }
+        // A client sends both IDs or neither.
+        guard isValid(request), (request.clusterID == nil) == (request.nodeID == -1) else {
+            return .invalidRequest
+        }
+        guard let clusterID = request.clusterID, scope.context.listener.kind == .broker else {
+            return nil
+        }
+        let node = scope.shard.context.node
+        let isExpectedNode =
+            clusterID == node.clusterID && BrokerID(request.nodeID) == node.configuration.nodeID
+        return isExpectedNode ? nil : .rebootstrapRequired
     }
 
     private static func response(_ scope: RequestScope, _ table: APITable) -> ApiVersionsResponse {

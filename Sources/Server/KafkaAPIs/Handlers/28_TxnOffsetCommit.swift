@@ -10,15 +10,17 @@ internal import ServerCore
 internal import Transactions
 internal import WireMessages
 
-/// The handler for TxnOffsetCommit (v0 to v5), which stores offsets that take effect when the producer's transaction
+/// The handler for TxnOffsetCommit (v0 to v6), which stores offsets that take effect when the producer's transaction
 /// commits (KIP-98).
 ///
 /// - v2: adds the leader epoch (KIP-320) and can return COORDINATOR_LOAD_IN_PROGRESS.
 /// - v3: adds the member ID, group instance ID and generation for fencing (KIP-447).
 /// - v4: can return TRANSACTION_ABORTABLE (KIP-890).
 /// - v5: adds the group's offsets partition to the transaction implicitly (KIP-890).
+/// - v6: identifies topics by ID, and can return GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH (KIP-1319).
 enum TxnOffsetCommitHandler {
     private static let implicitAddVersion: Int16 = 5
+    private static let topicIDVersion: Int16 = 6
     /// The first TxnOffsetCommit version that supports TRANSACTION_ABORTABLE.
     private static let abortableVersion: Int16 = 4
     /// The first TxnOffsetCommit version whose producers retry after COORDINATOR_LOAD_IN_PROGRESS (KAFKA-9656).
@@ -27,7 +29,7 @@ enum TxnOffsetCommitHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: TxnOffsetCommitRequest = try scope.request()
         let context = scope.context
-        let request = commit(wire, scope.shard.context.image)
+        let request = commit(wire, context.version, scope.shard.context.image)
         let verification = TransactionVerificationRequest(
             transactionalID: wire.transactionalID,
             producer: TransactionalProducerIdentity(
@@ -65,17 +67,22 @@ enum TxnOffsetCommitHandler {
     }
 
     private static func commit(
-        _ wire: TxnOffsetCommitRequest, _ image: MetadataImage
+        _ wire: TxnOffsetCommitRequest, _ version: Int16, _ image: MetadataImage
     ) -> OffsetCommit {
         var commit = OffsetCommit(
             wire.groupID,
             MemberIdentity(
                 wire.memberID, instanceID: wire.groupInstanceID,
                 generation: wire.generationIDOrMemberEpoch))
+        let usesTopicIDs = version >= topicIDVersion
+        commit.supportsTransactionalEpochErrors = usesTopicIDs
         for topic in wire.topics {
-            let known = image.topic(named: topic.name)
+            let known =
+                usesTopicIDs ? image.topic(TopicID(topic.topicID)) : image.topic(named: topic.name)
             for partition in topic.partitions {
-                commit.entries.append(OffsetCommitEntry(partition, of: known, named: topic.name))
+                var entry = OffsetCommitEntry(partition, of: known, named: topic.name)
+                if known == nil, usesTopicIDs { entry.error = .unknownTopicId }
+                commit.entries.append(entry)
             }
         }
         return commit
@@ -90,6 +97,7 @@ enum TxnOffsetCommitHandler {
         response.topics = wire.topics.map { topic in
             var entry = TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic()
             entry.name = topic.name
+            entry.topicID = topic.topicID
             entry.partitions = topic.partitions.map { partition in
                 defer { index += 1 }
                 var result = TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition()

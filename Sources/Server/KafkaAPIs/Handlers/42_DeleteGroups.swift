@@ -6,32 +6,30 @@ internal import RequestDispatch
 internal import RequestPipeline
 internal import WireMessages
 
-/// The handler for DeleteGroups (v0 to v2), which deletes groups and their committed offsets (KIP-229).
+/// The handler for DeleteGroups (v0 to v3), which deletes groups and their committed offsets (KIP-229).
+///
+/// - v3: adds an error message for each group (KIP-1331).
 enum DeleteGroupsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: DeleteGroupsRequest = try scope.request()
         let context = scope.context
         let groups = wire.groupsNames
-        GroupCoordinatorQuery<ErrorCode>.run(on: scope.shard.coordinatorManager, groups) {
-            _, error in
-            error
+        typealias GroupResult = DeleteGroupsResponse.DeletableGroupResult
+        GroupCoordinatorQuery<GroupResult>.run(on: scope.shard.coordinatorManager, groups) {
+            index, error in
+            GroupResult(groupID: groups[index], errorCode: error)
         } query: { coordinator, index, reply in
             coordinator.handle(groups[index]) { groupReply in
-                guard case .error(let error, _) = groupReply else {
+                guard case .error(let error, let message) = groupReply else {
                     preconditionFailure("Unexpected coordinator reply to DeleteGroups.")
                 }
-                reply(error)
+                reply(GroupResult(groupID: groups[index], errorCode: error, errorMessage: message))
             } _: { stateMachine, ticket, now, time in
                 stateMachine.delete(groups[index], ticket, now: now, time: time)
             }
-        } finish: { codes in
+        } finish: { results in
             var response = DeleteGroupsResponse()
-            response.results = zip(groups, codes).map { group, code in
-                var result = DeleteGroupsResponse.DeletableGroupResult()
-                result.groupID = group
-                result.errorCode = code
-                return result
-            }
+            response.results = results
             context.respond(response)
         }
     }

@@ -8,10 +8,11 @@ internal import RequestPipeline
 internal import ServerCore
 internal import WireMessages
 
-/// The handler for StreamsGroupHeartbeat (v0), with which a member joins, stays in or leaves a streams group
+/// The handler for StreamsGroupHeartbeat (v0 and v1), with which a member joins, stays in or leaves a streams group
 /// (KIP-1071). It requires `streams.version` 1 or later, and `streams` in `group.coordinator.rebalance.protocols`.
 ///
-/// The handler ignores the task offsets in the request. Only v1 reports them completely, for warm-up tasks.
+/// - v1: widens the acceptable recovery lag to 64 bits and can return the MISSING_CLIENT_TAGS status. It can also
+///   request a topology description (KIP-1331), which only a Kafka broker with a plug-in does.
 enum StreamsGroupHeartbeatHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: StreamsGroupHeartbeatRequest = try scope.request()
@@ -24,7 +25,8 @@ enum StreamsGroupHeartbeatHandler {
             context.respond(response(.error(.streamsInvalidTopology, message)))
             return
         }
-        let request = StreamsHeartbeat(wire, from: GroupClientInfo(of: scope))
+        let request = StreamsHeartbeat(
+            wire, version: context.version, from: GroupClientInfo(of: scope))
         let access = scope.access
         scope.shard.coordinatorManager.withGroupCoordinator(request.groupID) { error in
             context.respond(response(.error(error)))
@@ -75,6 +77,7 @@ enum StreamsGroupHeartbeatHandler {
             response.memberEpoch = result.epoch
             response.heartbeatIntervalMs = Int32(clamping: result.interval.inMilliseconds)
             response.acceptableRecoveryLagLegacy = Int32(clamping: result.acceptableLag)
+            response.acceptableRecoveryLag = result.acceptableLag
             response.taskOffsetIntervalMs = Int32(clamping: result.offsetInterval.inMilliseconds)
             response.status = result.statuses.map {
                 .init(statusCode: $0.kind.rawValue, statusDetail: $0.detail)

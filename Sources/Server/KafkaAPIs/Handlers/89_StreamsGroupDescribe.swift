@@ -8,15 +8,23 @@ internal import RequestPipeline
 internal import ServerCore
 internal import WireMessages
 
-/// The handler for StreamsGroupDescribe (v0), which returns the topologies and members of streams groups (KIP-1071). A
-/// client can request the rebalance history with a Martlet-specific tagged field.
+/// The handler for StreamsGroupDescribe (v0 and v1), which returns the topologies and members of streams groups
+/// (KIP-1071). A client can request the rebalance history with a Martlet-specific tagged field.
+///
+/// - v1: adds the assignor's name (KIP-1357) and the topology description (KIP-1331). The description's status is
+///   NOT_STORED, as on a Kafka broker without a topology description plug-in.
 enum StreamsGroupDescribeHandler {
+    private static let descriptionNotStored: Int8 = 1
+
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: StreamsGroupDescribeRequest = try scope.request()
         scope.describeGroups(
             request, into: \.groups, isSupported: scope.shard.context.servesStreamsGroups
         ) { group, coordinator in
             group.populate(coordinator.stateMachine.describeStreams(group.groupID))
+            if request.includeTopologyDescription, group.errorCode == .none {
+                group.topologyDescriptionStatus = descriptionNotStored
+            }
         }
     }
 }
@@ -40,6 +48,7 @@ extension StreamsGroupDescribeResponse.DescribedGroup: GroupDescription {
         groupState = found.state
         groupEpoch = found.epoch
         assignmentEpoch = found.targetEpoch
+        assignorName = DescribedStreamsGroup.assignorName
         topology = found.topology.map { .init($0) }
         members = found.members.map { .init($0) }
     }
@@ -58,8 +67,18 @@ extension StreamsGroupDescribeResponse.Member {
         processID = member.processID
         userEndpoint = member.endpoint.map { .init(host: $0.host, port: $0.port) }
         clientTags = member.tags.map { .init(key: $0.name, value: $0.value) }
+        taskOffsets = member.progress.offsets.map { .init($0) }
+        taskEndOffsets = member.progress.endOffsets.map { .init($0) }
         assignment = .init(member.assigned)
         targetAssignment = .init(member.target)
+    }
+}
+
+extension StreamsGroupDescribeResponse.TaskOffset {
+    fileprivate init(_ reported: StreamsTaskOffset) {
+        self.init(
+            subtopologyID: reported.task.subtopology, partition: reported.task.partition,
+            offset: reported.offset)
     }
 }
 

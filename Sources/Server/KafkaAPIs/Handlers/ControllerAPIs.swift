@@ -56,6 +56,7 @@ enum ControllerAPIs {
             localResponse: ExpireDelegationTokenHandler.errorResponse),
         adminEntry(.updateFeatures, 0...2, UpdateFeaturesHandler.handle),
         adminEntry(.unregisterBroker, 0...0, UnregisterBrokerHandler.handle),
+        adminEntry(.unregisterController, 0...0, UnregisterControllerHandler.handle),
     ]
 
     typealias Handler<Request: RequestMessage> =

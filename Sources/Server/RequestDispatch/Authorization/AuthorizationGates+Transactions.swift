@@ -50,7 +50,7 @@ extension AuthorizationGate {
             }
             return .denied(response)
         },
-        .txnOffsetCommit: .checking(TxnOffsetCommitRequest.self) { request, _, access in
+        .txnOffsetCommit: .checking(TxnOffsetCommitRequest.self) { request, scope, access in
             var requestError: ErrorCode?
             if !access.authorize(.write, .transactionalID, request.transactionalID) {
                 requestError = .transactionalIdAuthorizationFailed
@@ -60,7 +60,9 @@ extension AuthorizationGate {
             if let requestError {
                 return .denied(.init(topics: request.topics.map { .init($0, requestError) }))
             }
-            let denied = request.topics.extractDenied { access.authorize(.read, .topic, $0.name) }
+            let denied = request.topics.extractDenied {
+                access.authorize(.read, topic: $0.name, $0.topicID, scope)
+            }
             guard !denied.isEmpty else { return .allowed }
             return .partiallyDenied { response in
                 response.topics += denied.map { .init($0, .topicAuthorizationFailed) }
@@ -116,6 +118,7 @@ extension TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic {
     ) {
         self.init()
         name = topic.name
+        topicID = topic.topicID
         partitions = topic.partitions.map {
             .init(partitionIndex: $0.partitionIndex, errorCode: error)
         }

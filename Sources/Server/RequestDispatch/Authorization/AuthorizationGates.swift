@@ -65,6 +65,8 @@ extension AuthorizationGate {
             UpdateFeaturesRequest.self, .alter, \.errorCode, \.errorMessage),
         .unregisterBroker: .cluster(
             UnregisterBrokerRequest.self, .alter, \.errorCode, \.errorMessage),
+        .unregisterController: .cluster(
+            UnregisterControllerRequest.self, .alter, \.errorCode, \.errorMessage),
         .addRaftVoter: .cluster(AddRaftVoterRequest.self, .alter, \.errorCode, \.errorMessage),
         .removeRaftVoter: .cluster(
             RemoveRaftVoterRequest.self, .alter, \.errorCode, \.errorMessage),

@@ -9,9 +9,14 @@ public struct PeerAPIVersions: Hashable, Sendable {
     private var offered: [ApiKey: ClosedRange<Int16>] = [:]
     /// The cluster and node identity that the peer reported, or nil if it reported none.
     let identity: NodeIdentity?
+    /// The cluster's finalized feature levels (KIP-584). Empty if the peer has not loaded the cluster metadata yet.
+    private(set) var finalizedFeatures: [String: Int16] = [:]
 
     init(_ response: ApiVersionsResponse) {
         identity = NodeIdentity(in: response.unknownTaggedFields)
+        for feature in response.finalizedFeatures {
+            finalizedFeatures[feature.name] = feature.maxVersionLevel
+        }
         offered.reserveCapacity(response.apiKeys.count)
         for api in response.apiKeys where api.minVersion <= api.maxVersion {
             offered[ApiKey(rawValue: api.apiKey)] = api.minVersion...api.maxVersion
@@ -29,7 +34,9 @@ public struct PeerAPIVersions: Hashable, Sendable {
 
     // MARK: ApiVersions request
 
-    static let latestRequestVersion = ApiVersionsRequest.validVersions.upperBound
+    /// The version of the first request on a connection. Nodes do not use the misrouting check of v5, and a peer that
+    /// predates v5 would need a second round trip.
+    static let latestRequestVersion: Int16 = 4
 
     /// The client software name by which a node recognizes another node's connection from its first request.
     public static let softwareName = "martlet"

@@ -36,6 +36,12 @@ public struct StreamsHeartbeat: Equatable, Sendable {
     public var owned: StreamsTasks?
     /// True if only some of the active, standby and warm-up task lists were sent, which makes the request invalid.
     public var isOwnedIncomplete = false
+    /// The positions up to which the member has restored its tasks' state.
+    public var taskOffsets: [StreamsTaskOffset]?
+    /// The end positions of the tasks' changelogs.
+    public var taskEndOffsets: [StreamsTaskOffset]?
+    /// True if the request version can receive the MISSING_CLIENT_TAGS status. Older clients fail on it.
+    public var supportsMissingTagsStatus = false
 
     public init(_ groupID: Identifier) { self.groupID = groupID }
 
@@ -58,6 +64,10 @@ public struct StreamsHeartbeat: Equatable, Sendable {
         }
         if isOwnedIncomplete {
             return invalid("If one task-type is non-null, all must be non-null.")
+        }
+        for case let offsets? in [taskOffsets, taskEndOffsets]
+        where Set(offsets.map(\.task)).count < offsets.count {
+            return invalid("Task offsets must not contain a task more than once.")
         }
         guard isJoining else {
             return topology == nil

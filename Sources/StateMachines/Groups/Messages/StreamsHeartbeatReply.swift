@@ -10,6 +10,7 @@ public struct StreamsStatus: Error, Equatable, Sendable {
         case missingInternalTopics = 3
         case shutdownApplication = 4
         case assignmentDelayed = 5
+        case missingClientTags = 6
     }
 
     public let kind: Kind

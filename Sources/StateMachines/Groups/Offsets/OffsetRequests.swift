@@ -27,6 +27,9 @@ public struct OffsetCommit: Equatable, Sendable {
     public var retention: Duration?
     /// True if the request version supports the member epochs and error codes of the consumer protocol.
     public var supportsMemberEpoch = true
+    /// True if a TxnOffsetCommit version supports GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH (KIP-1319). Older versions
+    /// receive ILLEGAL_GENERATION instead.
+    public var supportsTransactionalEpochErrors = false
 
     public init(_ groupID: Identifier, _ memberIdentity: MemberIdentity) {
         self.groupID = groupID

@@ -16,13 +16,17 @@ public struct DescribedStreamsGroup: Equatable, Sendable {
         public let tags: [(name: Identifier, value: Identifier)]
         public let assigned: StreamsTasks
         public let target: StreamsTasks
+        public let progress: StreamsTaskProgress
 
         public static func == (a: Self, b: Self) -> Bool {
             a.id == b.id && a.epoch == b.epoch && a.client == b.client && a.assigned == b.assigned
-                && a.target == b.target && a.endpoint == b.endpoint
+                && a.target == b.target && a.endpoint == b.endpoint && a.progress == b.progress
                 && a.tags.elementsEqual(b.tags) { $0 == $1 }
         }
     }
+
+    /// The name of the task assignor, which is the same for all groups.
+    public static let assignorName = "sticky"
 
     public let state: String
     public let epoch: Int32
@@ -31,7 +35,8 @@ public struct DescribedStreamsGroup: Equatable, Sendable {
     public let topology: StreamsGroupTopologyValue?
     public let members: [Member]
 
-    init(_ group: StreamsGroup, _ image: MetadataImage) {
+    init(_ group: StreamsGroup, progress: [Identifier: StreamsTaskProgress], _ image: MetadataImage)
+    {
         state = group.state
         epoch = group.epoch
         targetEpoch = group.targetEpoch
@@ -42,7 +47,8 @@ public struct DescribedStreamsGroup: Equatable, Sendable {
                 epoch: member.epoch, client: member.client, topologyEpoch: member.topologyEpoch,
                 processID: member.processID, endpoint: member.endpoint,
                 tags: member.tags.sorted { $0.key < $1.key }.map { ($0.key, $0.value) },
-                assigned: member.assigned, target: group.target[member.id] ?? StreamsTasks())
+                assigned: member.assigned, target: group.target[member.id] ?? StreamsTasks(),
+                progress: progress[member.id] ?? StreamsTaskProgress())
         }
     }
 }

@@ -20,6 +20,8 @@ struct StreamsGroups: ModernGroupTable, Sendable {
     private(set) var shutdowns: [Identifier: Identifier] = [:]
     /// The members of each group that were loaded from the log and have not sent a heartbeat to this coordinator yet.
     private var inheritedMembers: [Identifier: Set<Identifier>] = [:]
+    /// The reported changelog positions, by group and member.
+    private(set) var progress: [Identifier: [Identifier: StreamsTaskProgress]] = [:]
 
     func isSubscribed(_ group: Identifier, to topic: Identifier) -> Bool {
         guard let group = groups[group], !group.members.isEmpty else { return false }
@@ -110,6 +112,32 @@ struct StreamsGroups: ModernGroupTable, Sendable {
         groups[group]?.endpointEpoch = epoch + 1
     }
 
+    /// Stores the changelog positions in a heartbeat. Positions of tasks outside the topology are dropped, which limits
+    /// the memory that a member can use.
+    mutating func updateProgress(
+        from request: StreamsHeartbeat, in group: StreamsGroup, _ topology: ConfiguredTopology
+    ) {
+        guard request.taskOffsets != nil || request.taskEndOffsets != nil else { return }
+        let counts = Dictionary(topology.subtopologies.map { ($0.id, $0.taskCount) }) { first, _ in
+            first
+        }
+        func known(_ offsets: [StreamsTaskOffset]) -> [StreamsTaskOffset] {
+            offsets.filter {
+                $0.task.partition >= 0 && $0.task.partition < counts[$0.task.subtopology] ?? 0
+            }.sorted { $0.task < $1.task }
+        }
+        var members = progress.removeValue(forKey: group.id) ?? [:]
+        var reported = members[request.memberID] ?? StreamsTaskProgress()
+        if let offsets = request.taskOffsets { reported.offsets = known(offsets) }
+        if let offsets = request.taskEndOffsets { reported.endOffsets = known(offsets) }
+        members[request.memberID] = reported
+        // A member whose join could not be written has no tombstone that would remove its entry.
+        if members.count > group.members.count {
+            members = members.filter { group.members[$0.key] != nil }
+        }
+        progress[group.id] = members
+    }
+
     // MARK: Offsets
 
     /// Validates the committer's member ID and epoch. Returns the error, or nil if the commit is allowed. The response
@@ -147,6 +175,7 @@ struct StreamsGroups: ModernGroupTable, Sendable {
             groups[id] = nil
             configuredTopologies[id] = nil
             shutdowns[id] = nil
+            progress[id] = nil
             stale.remove(id)
             open.remove(id)
             inFlightTargets.remove(id)
@@ -155,6 +184,7 @@ struct StreamsGroups: ModernGroupTable, Sendable {
         case .topology: configuredTopologies[id] = nil
         case .member(let key, nil):
             sessions.remove(GroupMemberKey(group: id, member: key.memberID))
+            progress[id]?[key.memberID] = nil
         default: break
         }
         // After compaction, any record may precede the group metadata record.

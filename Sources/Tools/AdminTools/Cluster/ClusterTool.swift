@@ -4,11 +4,12 @@ internal import Model
 internal import ToolIO
 package import ToolKit
 
-/// The `kafka-cluster` tool, which prints the cluster ID, lists nodes and unregisters decommissioned brokers.
+/// The `kafka-cluster` tool, which prints the cluster ID, lists nodes and unregisters decommissioned nodes.
 package enum ClusterTool: Tool {
     package static let name = "cluster"
-    package static let summary = "Show the cluster id, list nodes or unregister a broker."
-    package static let synopsis = "(cluster-id | unregister | list-endpoints | api-versions)"
+    package static let summary = "Show the cluster id, list nodes or unregister a node."
+    package static let synopsis =
+        "(cluster-id | unregister | unregister-controller | list-endpoints | api-versions)"
     package static let maxPositionals = 1
     package static let lastValueWins = true
     package static let flags = [
@@ -20,7 +21,7 @@ package enum ClusterTool: Tool {
             "command-config", .value("file"), "A file of client properties.", letter: "c",
             aliases: ["config"]),
         Flag.json(with: "cluster-id", "list-endpoints", "api-versions"),
-        Flag("id", .value("id"), "The id of the broker to unregister.", letter: "i"),
+        Flag("id", .value("id"), "The id of the broker or controller to unregister.", letter: "i"),
         Flag("include-fenced-brokers", "With list-endpoints: include fenced brokers."),
     ]
 
@@ -31,15 +32,11 @@ package enum ClusterTool: Tool {
         var unregistered: BrokerID?
         switch word {
         case "cluster-id", "list-endpoints", "api-versions": break
-        case "unregister":
+        case "unregister", "unregister-controller":
             guard let id = try arguments.number("id", in: 0...Int64(Int32.max)) else {
                 throw .usage("argument --id/-i is required")
             }
             unregistered = BrokerID(Int32(id))
-        case "unregister-controller":
-            throw .failed(
-                "unregister-controller requires a metadata.version of Kafka 4.4, which this "
-                    + "version does not support yet")
         default: throw invalidSubcommand(word)
         }
         if word == "api-versions" {
@@ -53,7 +50,9 @@ package enum ClusterTool: Tool {
             )
         }
         let admin = try await host.admin(arguments)
-        if let unregistered {
+        if let unregistered, word == "unregister-controller" {
+            try await unregisterController(unregistered, admin, on: host)
+        } else if let unregistered {
             try await mapClientError { () async throws(ClientError) in
                 try await admin.unregisterBroker(unregistered)
             }
@@ -75,6 +74,23 @@ package enum ClusterTool: Tool {
         }
         await admin.close()
         return ExitCode.success
+    }
+
+    /// Unregisters a controller. As in Kafka's tool, a cluster that does not support the operation is not an error.
+    private static func unregisterController(
+        _ id: BrokerID, _ admin: Admin, on host: ToolContext
+    ) async throws(ToolFailure) {
+        let line = try await mapClientError { () async throws(ClientError) -> String in
+            do throws(ClientError) {
+                try await admin.unregisterController(id)
+                return "Controller \(id.rawValue) is no longer registered."
+            } catch .rejected(.unsupportedVersion, _), .unsupportedVersion {
+                return "The target cluster does not support the controller unregistration API."
+            } catch {
+                throw error
+            }
+        }
+        host.output.line(line)
     }
 
     private static func json(_ nodes: [NodeDescription], ofControllers: Bool) -> JSONOutputValue {

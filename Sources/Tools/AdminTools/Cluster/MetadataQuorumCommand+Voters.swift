@@ -88,15 +88,36 @@ extension MetadataQuorumCommand {
                 "Failed to parse --controller-directory-id: '\(text)' is not a valid UUID")
         }
         let admin = try await host.admin(arguments)
-        if !arguments.has("dry-run") {
-            try await mapClientError { () async throws(ClientError) in
-                try await admin.removeVoter(
-                    BrokerID(Int32(id)), directory: DirectoryID(directory))
+        let controller = BrokerID(Int32(id))
+        let (isDryRun, unregisters) = (arguments.has("dry-run"), arguments.has("unregister"))
+        let remedy = "To unregister it, run `martlet cluster unregister-controller --id \(id)`."
+        if !isDryRun {
+            let failure = try await mapClientError { () async throws(ClientError) -> ClientError? in
+                do throws(ClientError) {
+                    try await admin.removeVoter(controller, directory: DirectoryID(directory))
+                    return nil
+                } catch {
+                    guard unregisters, case .rejected(let code, _) = error,
+                        code == .voterNotFound || code == .unsupportedVersion
+                    else { throw error }
+                    return error
+                }
+            }
+            if let failure {
+                throw .failed("Failed to remove KRaft voter \(id): \(failure). \(remedy)")
             }
         }
-        // The dry-run message contains a double space, to match Kafka's output.
-        let began = arguments.has("dry-run") ? "DRY RUN of removing " : "Removed"
-        host.output.line("\(began) KRaft controller \(id) with directory id \(directory)")
+        let removal = isDryRun ? "DRY RUN of removing" : "Removed"
+        host.output.line("\(removal) KRaft controller \(id) with directory id \(directory)")
+        if unregisters {
+            do throws(ClientError) {
+                if !isDryRun { try await admin.unregisterController(controller) }
+            } catch {
+                throw .failed("Failed to unregister controller \(id): \(error). \(remedy)")
+            }
+            let unregistration = isDryRun ? "DRY RUN of unregistering" : "Unregistered"
+            host.output.line("\(unregistration) KRaft controller \(id)")
+        }
         await admin.close()
     }
 }

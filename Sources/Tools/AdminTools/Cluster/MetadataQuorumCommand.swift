@@ -33,7 +33,7 @@ package enum MetadataQuorumCommand: Tool {
             "The directory id of the controller to remove. See describe --status.",
             letter: "d"),
         Flag("dry-run", "Show the change without applying it."),
-        Flag("unregister", .unimplemented(requires: "a metadata.version of Kafka 4.4"), ""),
+        Flag("unregister", "With remove-controller: also remove the controller's registration."),
     ]
 
     package static func run(

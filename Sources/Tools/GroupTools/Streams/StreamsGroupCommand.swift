@@ -26,7 +26,7 @@ package enum StreamsGroupCommand: Tool {
             GroupFlags.state,
             GroupFlags.verbose,
             Flag(
-                "topology", .unimplemented(requires: "the topology descriptions of Kafka 4.4"), ""),
+                "topology", .unimplemented(requires: "a topology description plug-in"), ""),
             Flag(
                 "input-topic", .values("topic[:0,1]"),
                 "An input topic, optionally with partitions. Repeatable."),
