@@ -246,8 +246,8 @@ let server: [Target] = [
     module(
         "Broker", in: "Server",
         uses: [
-            "Bytes", "Model", "Ports", "InternalRecords", "Configuration", "Telemetry", "Raft",
-            "Metadata", "Controller", "Replication", "LogStorage", "ServerCore", "KRaftServer",
+            "Bytes", "Model", "Ports", "InternalRecords", "Records", "Configuration", "Telemetry",
+            "Raft", "Metadata", "Controller", "Replication", "LogStorage", "ServerCore", "KRaftServer",
             "LogManager", "RequestPipeline", "Replicas", "ClusterMembership", "RequestDispatch",
             "KafkaAPIs",
         ], optimize: .buildTime),

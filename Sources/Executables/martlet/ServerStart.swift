@@ -98,6 +98,7 @@ enum ServerStart {
         let transport = LinuxTransport { trouble in
             log.write(.warn, "networkTrouble", peer: "listener", ["cause": "\(trouble)"])
         }
+        try checkCompatibility(configuration, transport, log: logging.log("storage"))
         let metadataLoop = try EpollLoop(name: "metadata")
         var dataLoops: [EpollLoop] = []
         for index in 0..<max(2, HostProcess.processorCount) {
@@ -126,6 +127,24 @@ enum ServerStart {
         try httpLoop?.start()
         metadataLoop.join()
         return Self.status.withLock { $0 ?? 1 }
+    }
+
+    /// Throws if this build cannot serve the node's directories or its cluster. Nothing is written.
+    private static func checkCompatibility(
+        _ configuration: NodeConfiguration, _ transport: LinuxTransport, log: Log
+    ) throws {
+        let check = CompatibilityCheck(configuration, on: LinuxFileSystem(), log: log)
+        try check.checkDirectories()
+        guard check.hasOtherControllers else { return }
+        let loop = try EpollLoop(name: "feature-probe")
+        let refusal = Mutex<StartError?>(nil)
+        try check.checkCluster(on: loop, transport: transport) { error in
+            refusal.withLock { $0 = error }
+            loop.stop()
+        }
+        try loop.start()
+        loop.join()
+        if let error = refusal.withLock({ $0 }) { throw error }
     }
 
     /// The exit code of the process. The first code that is set wins.

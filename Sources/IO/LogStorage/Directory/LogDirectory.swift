@@ -64,6 +64,34 @@ public final class LogDirectory: Sendable {
         }
     }
 
+    // MARK: Reading without the lock
+
+    /// Returns true if Apache Kafka wrote the directory's recovery point checkpoint, or if the directory has logs and
+    /// the checkpoint lists none, as after a crash shortly after the first start.
+    public static func wasLastUsedByKafka(
+        _ path: String, on fileSystem: any FileSystem
+    ) throws(LogError) -> Bool {
+        let checkpoint = try OffsetCheckpoint(.recoveryPoint, in: path, on: fileSystem).contents()
+        guard checkpoint.offsets.isEmpty else { return checkpoint.writtenByKafka }
+        return try !logs(in: path, on: fileSystem).isEmpty
+    }
+
+    /// Returns the partition logs and future logs in a log directory, sorted by partition.
+    public static func logs(
+        in path: String, on fileSystem: any FileSystem
+    ) throws(LogError) -> [(partition: TopicPartition, path: String)] {
+        var logs: [(partition: TopicPartition, path: String)] = []
+        for entry in try onDisk({ () throws(FileError) in try fileSystem.list(path) })
+        where entry.isDirectory {
+            switch LogDirectoryName(entry.name) {
+            case .log(let partition), .future(let partition, _):
+                logs.append((partition, PathName.join(path, entry.name)))
+            case .metadata, .deleted, .stray, .other: break
+            }
+        }
+        return logs.sorted { $0.partition < $1.partition }
+    }
+
     // MARK: Reading the directory
 
     /// The directory listing and checkpoint values that are read before the logs are opened.

@@ -1,8 +1,6 @@
 internal import Bytes
 internal import Configuration
-package import InternalRecords
 package import LogStorage
-internal import Metadata
 internal import Model
 package import Ports
 internal import Raft
@@ -73,38 +71,6 @@ package final class MetadataStore {
         }
     }
 
-    /// Returns the bootstrap records that formatting stored for the first leader of a new cluster. Without a bootstrap
-    /// file, the cluster starts at the newest `metadata.version`.
-    package static func bootstrapRecords(
-        in logDirectory: String, on fileSystem: any FileSystem
-    ) throws(MetadataStoreError) -> [MetadataRecord] {
-        let found: SharedBytes?
-        do throws(LogError) {
-            found = try LogStorage.SnapshotStore.readBootstrap(in: logDirectory, on: fileSystem)
-        } catch {
-            throw .log(error)
-        }
-        guard let found else {
-            var level = FeatureLevelRecord()
-            level.name = FeatureName.metadataVersion
-            level.featureLevel = MetadataVersion.newest.level
-            return [.featureLevel(level)]
-        }
-        let records: [MetadataRecord]
-        do throws(MetadataBatchError) {
-            let none = OffsetAndEpoch(offset: .zero, epoch: .zero)
-            records = try MetadataSnapshot(found, id: none, needsFooter: false).records
-        } catch {
-            throw .corrupt(
-                path: "\(logDirectory)/\(LogStorage.SnapshotStore.bootstrapName)", cause: "\(error)"
-            )
-        }
-        if let unsupportedFeature = MetadataVersionCheck.unsupportedFeature(of: records) {
-            throw .tooNew(path: logDirectory, unsupportedFeature: unsupportedFeature)
-        }
-        return records
-    }
-
     /// Runs `write`. If the disk is full, releases the disk space reserved for the metadata log and retries.
     func withReserve<Result>(_ write: () throws(LogError) -> Result) throws(LogError) -> Result {
         guard let reserve else { return try write() }
@@ -164,9 +130,7 @@ extension MetadataStore {
     ) throws(MetadataStoreError) -> MetadataSnapshot {
         let bytes: SharedBytes
         do throws(LogError) {
-            let reader = try reader(of: id, in: files)
-            defer { reader.file.close() }
-            bytes = try reader.read(at: 0, count: Int(reader.size))
+            bytes = try contents(of: id, in: files)
         } catch {
             throw .log(error)
         }
@@ -175,6 +139,15 @@ extension MetadataStore {
         } catch {
             throw .corrupt(path: files.path(id), cause: "\(error)")
         }
+    }
+
+    /// Reads a whole snapshot file. Throws if it is missing.
+    static func contents(
+        of id: OffsetAndEpoch, in files: LogStorage.SnapshotStore
+    ) throws(LogError) -> SharedBytes {
+        let reader = try reader(of: id, in: files)
+        defer { reader.file.close() }
+        return try reader.read(at: 0, count: Int(reader.size))
     }
 
     /// Opens a snapshot that is expected to exist. Throws if it is missing.

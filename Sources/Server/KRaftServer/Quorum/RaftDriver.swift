@@ -287,6 +287,9 @@ package final class RaftDriver {
     }
 
     func deliverSnapshot(_ snapshot: MetadataSnapshot) {
+        if let unsupportedFeature = MetadataVersionCheck.unsupportedFeature(of: snapshot.records) {
+            return fail("the metadata was written by a newer version: \(unsupportedFeature)")
+        }
         deliveredEnd = snapshot.id.offset
         listener?.snapshotLoaded(snapshot.records, endingAt: snapshot.position)
     }

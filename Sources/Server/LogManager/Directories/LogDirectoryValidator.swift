@@ -82,7 +82,8 @@ struct LogDirectoryValidator {
         guard let cluster = properties.clusterID, let id = properties.directoryID else {
             throw StartError(
                 "\(path)/meta.properties has no cluster.id or directory.id. The directory "
-                    + "was written by a version before KRaft, which Martlet does not support.")
+                    + "was last used by a version before Kafka 3.7. Start Kafka 3.7 or later on it "
+                    + "once, in KRaft mode, which adds them.")
         }
         if identities.isEmpty { clusterID = cluster }
         if let fault = properties.mismatch(

@@ -1,0 +1,79 @@
+public import Model
+public import Ports
+public import Records
+
+/// A view of a log's segment files that never modifies them. Unlike `PartitionLog`, it performs no recovery, so a node
+/// can examine a log before it decides to open it. All methods block on disk I/O.
+public struct ReadOnlyLog {
+    private static let readWindowBytes = 256 << 10
+
+    private let directory: String
+    private let fileSystem: any FileSystem
+    /// The segment files in offset order.
+    private let segments: [SegmentFileName]
+
+    /// Lists the segments in `directory`. A directory that does not exist is an empty log.
+    public init(in directory: String, on fileSystem: any FileSystem) throws(LogError) {
+        self.directory = directory
+        self.fileSystem = fileSystem
+        let entries =
+            fileSystem.exists(directory)
+            ? try onDisk { () throws(FileError) in try fileSystem.list(directory) } : []
+        segments = entries.compactMap { SegmentFileName($0.name) }.filter { $0.kind == .log }
+            .sorted { $0.offset < $1.offset }
+    }
+
+    /// Returns true if the log starts with message format v0 or v1, which Kafka wrote before 0.11.
+    public func usesLegacyFormat() throws(LogError) -> Bool {
+        for segment in segments {
+            let file = try open(segment)
+            defer { file.close() }
+            guard try file.sizeOnDisk() > 0 else { continue }
+            do throws(LogError) {
+                try LegacyMessageDetector.rejectIfPresent(in: file, at: 0)
+                return false
+            } catch .oldFormat {
+                return true
+            } catch {
+                throw error
+            }
+        }
+        return false
+    }
+
+    /// Calls `body` for each batch that has offsets at or above `start`, until `body` returns false. A torn or corrupt
+    /// batch ends the scan of its segment without an error, because recovery is responsible for it.
+    public func forEachBatch(
+        from start: Offset = .zero, _ body: (RecordBatchView) -> Bool
+    ) throws(LogError) {
+        let first = segments.lastIndex { $0.offset <= start } ?? 0
+        for segment in segments[first...] {
+            let file = try open(segment)
+            defer { file.close() }
+            var scanner = BatchScanner(
+                file, from: 0, to: Int(try file.sizeOnDisk()), window: Self.readWindowBytes)
+            while let header = try scanner.header() {
+                if header.lastOffset >= start {
+                    let batch = try scanner.batch(header)
+                    guard Self.hasValidChecksum(batch) else { break }
+                    guard body(batch) else { return }
+                }
+                scanner.skip(header)
+            }
+        }
+    }
+
+    private static func hasValidChecksum(_ batch: RecordBatchView) -> Bool {
+        do throws(RecordBatchError) {
+            try batch.checkCRC()
+            return true
+        } catch {
+            return false
+        }
+    }
+
+    private func open(_ segment: SegmentFileName) throws(LogError) -> any File {
+        let path = PathName.join(directory, segment.description)
+        return try onDisk { () throws(FileError) in try fileSystem.open(path, .read) }
+    }
+}

@@ -1,0 +1,171 @@
+public import Configuration
+internal import KRaftServer
+internal import LogStorage
+internal import Model
+public import Ports
+public import ServerCore
+public import Telemetry
+
+/// The check that this build can serve a node's directories and its cluster (decision 0089). It runs before
+/// `BrokerServer.start` and writes nothing, not even a lock file, so the previous software can still use the directories
+/// after a refusal.
+///
+/// The check refuses only what it identifies as unsupported. It leaves unreadable and corrupt files to the normal
+/// startup, which can repair them or take a directory offline.
+public struct CompatibilityCheck: Sendable {
+    /// How long a node waits for a controller's feature levels if the controllers neither respond nor refuse the
+    /// connection. A first start on Kafka's directories waits longer.
+    private static let probeTimeout = Duration.seconds(1)
+    private static let firstStartProbeTimeout = Duration.seconds(5)
+    /// The maximum number of topics that a message names.
+    private static let namedTopicsMax = 5
+
+    private let configuration: NodeConfiguration
+    private let fileSystem: any FileSystem
+    private let log: Log
+    /// The log directories that Apache Kafka was the last to use. Only their partition logs are examined, so a normal
+    /// restart reads no partition log.
+    private let kafkaDirectories: [String]
+
+    public init(_ configuration: NodeConfiguration, on fileSystem: any FileSystem, log: Log) {
+        self.configuration = configuration
+        self.fileSystem = fileSystem
+        self.log = log
+        kafkaDirectories = configuration.logDirectories.filter { path in
+            do throws(LogError) {
+                return try LogDirectory.wasLastUsedByKafka(path, on: fileSystem)
+            } catch {
+                return true  // The full check is the safe choice.
+            }
+        }
+    }
+
+    // MARK: Directories
+
+    /// Examines the node's directories. Blocks on disk I/O.
+    ///
+    /// - Throws: An error that names the unsupported content and the remedy.
+    public func checkDirectories() throws(StartError) {
+        try checkKRaftMode()
+        try checkMetadata()
+        guard configuration.isBroker else { return }
+        for path in kafkaDirectories {
+            var problem: String?
+            do throws(LogError) {
+                problem = try PartitionCompatibilityScan.run(in: path, on: fileSystem)
+            } catch {
+                skipped(path, "\(error)")
+            }
+            if let problem { throw Self.refusal(problem) }
+        }
+    }
+
+    /// Refuses the directories of a ZooKeeper-mode broker. A broker that has migrated to KRaft may keep version 0 of
+    /// `meta.properties`, but it has a metadata log.
+    private func checkKRaftMode() throws(StartError) {
+        let metadataLog = SnapshotStore(in: configuration.metadataDirectory, on: fileSystem)
+        guard !fileSystem.exists(metadataLog.directory) else { return }
+        for path in configuration.directories {
+            var version: Int?
+            do throws(LogError) {
+                version = try MetaProperties.read(in: path, on: fileSystem)?.version
+            } catch {
+                skipped(path, "\(error)")
+            }
+            guard version == 0 else { continue }
+            throw Self.refusal(
+                "\(path) belongs to a broker in ZooKeeper mode, which Martlet does not support. "
+                    + "Migrate the cluster to KRaft with Kafka 3.9 first.")
+        }
+    }
+
+    private func checkMetadata() throws(StartError) {
+        let path = configuration.metadataDirectory
+        let found: MetadataIncompatibility?
+        do throws(MetadataStoreError) {
+            found = try MetadataCompatibilityScan.run(
+                in: path, on: fileSystem,
+                findsTieredTopics: configuration.isBroker && !kafkaDirectories.isEmpty)
+        } catch {
+            return skipped(path, error.description)
+        }
+        if let found { throw Self.refusal(Self.message(for: found, in: path)) }
+    }
+
+    private static func message(for found: MetadataIncompatibility, in path: String) -> String {
+        switch found {
+        case .tooNew(let problem):
+            return "\(path) was written by a newer version: \(problem). Start this node with that "
+                + "version, or upgrade Martlet."
+        case .tooOld(let level):
+            return "\(path) has metadata.version \(level), which is older than 3.3-IV3. Raise it "
+                + "with Kafka's `kafka-features.sh upgrade` first."
+        case .zooKeeperMigration:
+            return "\(path) belongs to a cluster that is migrating from ZooKeeper. Finalize the "
+                + "migration with Kafka 3.9 first."
+        case .tieredTopics(let names):
+            let shown = names.prefix(namedTopicsMax) + (names.count > namedTopicsMax ? ["..."] : [])
+            return "\(path) belongs to a cluster with tiered topics (\(shown.joined(separator: ", "))). "
+                + "Martlet cannot read their remote segments. Start Kafka on this node again, and "
+                + "delete these topics or disable their remote.storage.enable first."
+        }
+    }
+
+    private func skipped(_ path: String, _ cause: String) {
+        log.debug("compatibilityCheckSkipped", ["directory": path, "cause": cause])
+    }
+
+    private static func refusal(_ problem: String) -> StartError {
+        StartError("\(problem) No file was changed.")
+    }
+
+    // MARK: Cluster
+
+    /// True if the configuration names other controllers, so that `checkCluster` has a node to query.
+    public var hasOtherControllers: Bool { !otherControllers.isEmpty }
+
+    private var otherControllers: [HostAndPort] {
+        configuration.staticVoters.filter { $0.id != configuration.nodeID }.map(\.address)
+            + configuration.bootstrapServers
+    }
+
+    /// Compares the finalized feature levels of the running cluster with the supported ones. If no controller reports
+    /// its levels in time, the check passes, because all nodes of the cluster may be starting.
+    ///
+    /// - Parameter completion: Called once, on `loop`, with the reason to refuse the start or nil.
+    /// - Throws: An error if the TLS settings are invalid.
+    public func checkCluster(
+        on loop: any EventLoop, transport: any Transport,
+        completion: @escaping @Sendable (StartError?) -> Void
+    ) throws(StartError) {
+        let tls = try controllerTLSContext(transport)
+        let controllers = otherControllers
+        let timeout = kafkaDirectories.isEmpty ? Self.probeTimeout : Self.firstStartProbeTimeout
+        loop.post {
+            ClusterFeatureProbe.run(
+                controllers, tls: tls, timeout: timeout, on: loop, transport: transport
+            ) { report in
+                guard let report,
+                    let problem = MetadataVersionCheck.unsupportedFeature(among: report.levels)
+                else { return completion(nil) }
+                completion(
+                    Self.refusal(
+                        "The cluster of controller \(report.controller) runs a newer version: "
+                            + "\(problem). Start this node with that version, or upgrade Martlet."))
+            }
+        }
+    }
+
+    private func controllerTLSContext(
+        _ transport: any Transport
+    ) throws(StartError) -> (any TLSContext)? {
+        guard let listener = configuration.controllerListenerNames.first,
+            configuration.securityProtocols[listener]?.isEncrypted == true
+        else { return nil }
+        do {
+            return try transport.makeTLSContext(try configuration.tlsSettings(of: listener))
+        } catch {
+            throw StartError("listener \(listener): \(error)")
+        }
+    }
+}
