@@ -31,7 +31,7 @@ CHANGING = """StreamsGroupHeartbeat ConsumerGroupHeartbeat ShareGroupHeartbeat S
     RemoveRaftVoter UpdateRaftVoter InitializeShareGroupState WriteShareGroupState DeleteShareGroupState
     AlterShareGroupOffsets DeleteShareGroupOffsets DeleteGroups Vote BeginQuorumEpoch EndQuorumEpoch AlterPartition
     Envelope BrokerRegistration BrokerHeartbeat AllocateProducerIds ControllerRegistration
-    AssignReplicasToDirs""".split()
+    UnregisterController AssignReplicasToDirs""".split()
 
 TOPICS = ["hidden.topic.a", "hidden.topic.b"]
 GROUPS = ["team-offsets", "team-consumer", "team-pattern", "team-share", "team-streams"]

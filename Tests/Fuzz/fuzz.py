@@ -33,6 +33,7 @@ DISRUPTIVE_APIS = {
     "RemoveRaftVoter",
     "UpdateRaftVoter",
     "UnregisterBroker",
+    "UnregisterController",
     "UpdateFeatures",
     "BrokerRegistration",
     "ControllerRegistration",

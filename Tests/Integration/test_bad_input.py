@@ -370,7 +370,7 @@ class StartupErrors(StartupCase):
             start = end
         with open(path, "wb") as file:
             file.write(batches)
-        self.assert_refused(self.data, "newer version", "metadata.version is 9000", kept=False)
+        self.assert_refused(self.data, "newer version", "metadata.version is 9000")
 
 
 @unittest.skipUnless(os.geteuid() == 0, "mounting requires root")

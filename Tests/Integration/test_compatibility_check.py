@@ -1,0 +1,259 @@
+"""Tests that a node refuses directories and clusters that it cannot serve, and changes no file when it does.
+
+Most tests kill a node and tear its last write, so that a start that reached recovery would change the directory.
+"""
+
+import glob
+import hashlib
+import os
+import socket
+import struct
+import subprocess
+import sys
+import threading
+import unittest
+
+from cluster import BINARY, Cluster, batch, decode_binary_at, run
+
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Conformance"))
+
+from raw_client import MESSAGES, RawClient, codec, record, until, zigzag  # noqa: E402
+
+CONTROL, KRAFT_VERSION = 0x20, 5
+TOPIC, REMOVE_TOPIC, CONFIG, FEATURE_LEVEL, ZK_MIGRATION = 2, 9, 4, 12, 21
+TOPIC_ID = bytes(range(1, 17))
+
+
+def fingerprint(directory):
+    """Returns the modification time of each file and directory in a tree, and the SHA-256 hash of each file."""
+    found = {}
+    for parent, _, names in os.walk(directory):
+        found[parent] = os.stat(parent).st_mtime_ns
+        for path in (os.path.join(parent, name) for name in names):
+            with open(path, "rb") as file:
+                found[path] = (os.stat(path).st_mtime_ns, hashlib.sha256(file.read()).hexdigest())
+    return found
+
+
+def keyed_record(key, value):
+    body = b"\0\0\0" + zigzag(len(key)) + key + zigzag(len(value)) + value + b"\0"
+    return zigzag(len(body)) + body
+
+
+def compact(text):
+    return codec.varint(len(text) + 1) + text.encode()
+
+
+def metadata_record(kind, body, version=0):
+    return record(bytes([1, kind, version]) + body + b"\0")
+
+
+def feature(name, level):
+    return metadata_record(FEATURE_LEVEL, compact(name) + struct.pack(">h", level))
+
+
+def tiering(topic, value):
+    return metadata_record(CONFIG, b"\2" + compact(topic) + compact("remote.storage.enable") + compact(value))
+
+
+def read_batches(path):
+    """Returns the complete batches of a segment or snapshot."""
+    with open(path, "rb") as file:
+        data = file.read()
+    batches = []
+    while len(data) >= 61 and 61 <= (size := 12 + decode_binary_at(">i", data, 8)[0]) <= len(data):
+        batches.append(data[:size])
+        data = data[size:]
+    return batches
+
+
+def append(path, *records, attributes=0, tail=b""):
+    """Appends one batch per record to a segment, with the next offsets and the last epoch, and then `tail`."""
+    batches = read_batches(path)
+    for one in records:
+        last = batches[-1]
+        offset = decode_binary_at(">q", last, 0)[0] + decode_binary_at(">i", last, 23)[0] + 1
+        built = batch(one, 1, attributes)
+        batches.append(struct.pack(">q", offset) + built[8:12] + last[12:16] + built[16:])
+    with open(path, "wb") as file:
+        file.write(b"".join(batches) + tail)
+
+
+class NodeCase(unittest.TestCase):
+    def setUp(self):
+        self.cluster = Cluster(1, offsets_topic_num_partitions=1)
+        self.addCleanup(self.cluster.stop)
+        self.node = self.cluster.nodes[1]
+        self.data = self.node.properties["log.dirs"]
+
+    def assert_refused(self, *words):
+        before = fingerprint(self.data)
+        done = subprocess.run([BINARY, "server-start", self.node.config], capture_output=True, text=True, timeout=60)
+        self.assertEqual(done.returncode, 1, done.stderr)
+        for word in (*words, "No file was changed."):
+            self.assertIn(word, done.stderr)
+        self.assertEqual(fingerprint(self.data), before)
+
+    def assert_starts(self):
+        self.node.start()
+        self.node.wait_ready(60)
+
+
+class UnsupportedDirectories(NodeCase):
+    def setUp(self):
+        super().setUp()
+        self.cluster.start(60)
+        client = RawClient(self.node.port)
+        self.addCleanup(client.close)
+        client.create_topic("orders")
+        client.produce("orders", [(0, batch(record(b"v"), 1))])
+        until(lambda: self.commit(client) == 0, "the offset is committed")
+        self.node.kill()
+        os.remove(f"{self.data}/.lock")
+        self.metadata_log = max(glob.glob(f"{self.data}/__cluster_metadata-0/*.log"))
+        self.orders, self.offsets = (f"{self.data}/{name}-0/{0:020}.log" for name in ("orders", "__consumer_offsets"))
+        append(self.orders, tail=b"torn")
+
+    @staticmethod
+    def commit(client):
+        client.call("FindCoordinator", 3, Key="group", KeyType=0)
+        return client.call("OffsetCommit", 8, GroupId="group", GenerationIdOrMemberEpoch=-1, Topics=[
+            {"Name": "orders", "Partitions": [{"PartitionIndex": 0, "CommittedOffset": 1}]}
+        ])["Topics"][0]["Partitions"][0]["ErrorCode"]
+
+    def mark_as_used_by_kafka(self):
+        """Writes the recovery point checkpoint as Kafka does, without a checksum."""
+        with open(f"{self.data}/recovery-point-offset-checkpoint", "w") as file:
+            file.write("0\n1\norders 0 0\n")
+
+    def test_unsupported_metadata_in_the_log_is_refused(self):
+        self.mark_as_used_by_kafka()
+        original = b"".join(read_batches(self.metadata_log))
+        kraft_version = keyed_record(struct.pack(">hh", 0, KRAFT_VERSION), struct.pack(">hhb", 0, 2, 0))
+        for one, attributes, *words in (
+            (feature("metadata.version", 34), 0, "newer version", "metadata.version is 34", "supports up to 33"),
+            (feature("metadata.version", 6), 0, "older than 3.3-IV3", "kafka-features.sh upgrade"),
+            (feature("transaction.version", 3), 0, "transaction.version is 3", "upgrade Martlet"),
+            (feature("future.version", 1), 0, "future.version is 1", "lacks that feature"),
+            (kraft_version, CONTROL, "kraft.version is 2"),
+            (metadata_record(99, b""), 0, "unknown type or version", "type 99"),
+            (metadata_record(TOPIC, compact("t") + TOPIC_ID, version=7), 0, "unknown type or version", "7"),
+            (metadata_record(ZK_MIGRATION, b"\1"), 0, "migrating from ZooKeeper", "Kafka 3.9"),
+            (tiering("orders", "true"), 0, "tiered topics (orders)", "remote.storage.enable"),
+        ):
+            with self.subTest(words[0]):
+                with open(self.metadata_log, "wb") as file:
+                    file.write(original)
+                append(self.metadata_log, one, attributes=attributes, tail=b"torn")
+                self.assert_refused(self.data, *words)
+
+    def test_newer_metadata_version_in_a_snapshot_is_refused(self):
+        with open(f"{self.data}/__cluster_metadata-0/{1000:020}-{1:010}.checkpoint", "wb") as file:
+            file.write(batch(feature("metadata.version", 34), 1))
+        self.assert_refused("metadata.version is 34")
+
+    def test_conditions_that_have_ended_do_not_prevent_the_start(self):
+        self.mark_as_used_by_kafka()
+        append(
+            self.metadata_log, feature("future.version", 1), feature("future.version", 0),
+            metadata_record(ZK_MIGRATION, b"\1"), metadata_record(ZK_MIGRATION, b"\3"),
+            tiering("orders", "true"), tiering("orders", "false"),
+            metadata_record(TOPIC, compact("gone") + TOPIC_ID), tiering("gone", "true"),
+            metadata_record(REMOVE_TOPIC, TOPIC_ID))
+        self.assert_starts()
+
+    def test_old_message_format_in_a_directory_from_kafka_is_refused(self):
+        self.mark_as_used_by_kafka()
+        with open(self.orders, "wb") as file:
+            file.write(struct.pack(">qiIbbqi1si1s", 0, 24, 0, 1, 0, 1_500_000_000_000, 1, b"k", 1, b"v"))
+        self.assert_refused("orders-0", "message format v0 or v1")
+
+    def test_coordinator_record_of_a_newer_version_is_refused(self):
+        self.mark_as_used_by_kafka()
+        append(self.offsets, keyed_record(struct.pack(">hh1sh1si", 1, 1, b"g", 1, b"t", 0), struct.pack(">h", 77)))
+        self.assert_refused("__consumer_offsets-0", "type 1", "unknown version 77")
+
+    def test_coordinator_record_of_an_unknown_type_is_skipped_and_retained(self):
+        self.mark_as_used_by_kafka()
+        unknown = keyed_record(struct.pack(">h", 999) + b"future", b"\0\0value")
+        append(self.offsets, unknown)
+        self.assert_starts()
+        client = RawClient(self.node.port)
+        self.addCleanup(client.close)
+        until(lambda: self.commit(client) == 0, "the coordinator has loaded the partition")
+        self.assertIn(unknown, b"".join(read_batches(self.offsets)))
+
+    def test_meta_properties_version_0_is_refused_unless_the_broker_has_migrated(self):
+        path = f"{self.data}/meta.properties"
+        with open(path) as file:
+            text = file.read().replace("version=1", "version=0").replace("node.id", "broker.id")
+        with open(path, "w") as file:
+            file.write(text)
+        inside, outside = f"{self.data}/__cluster_metadata-0", f"{self.node.directory}/aside"
+        os.rename(inside, outside)
+        self.assert_refused(self.data, "ZooKeeper mode", "Kafka 3.9")
+        os.rename(outside, inside)
+        self.assert_starts()
+
+
+class Kafka44Format(NodeCase):
+    def test_bootstrap_records_are_read_from_the_snapshot_at_offset_zero(self):
+        run("storage", "format", "-t", self.cluster.cluster_id, "-c", self.node.config, "--release-version", "4.4")
+        # Kafka 4.4 writes the same batches as a snapshot, in epoch 0, and no bootstrap.checkpoint (KIP-1170).
+        batches = read_batches(f"{self.data}/bootstrap.checkpoint")
+        os.remove(f"{self.data}/bootstrap.checkpoint")
+        os.makedirs(f"{self.data}/__cluster_metadata-0", exist_ok=True)
+        with open(f"{self.data}/__cluster_metadata-0/{0:020}-{0:010}.checkpoint", "wb") as file:
+            file.write(b"".join(one[:12] + bytes(4) + one[16:] for one in batches))
+        self.assert_starts()
+        features = run("features", "--bootstrap-server", self.cluster.bootstrap, "describe").stdout
+        self.assertRegex(features, r"metadata.version .* FinalizedVersionLevel: 4.4-IV2")
+        self.assertRegex(features, r"transaction.version .* FinalizedVersionLevel: 2")
+
+
+class UnsupportedClusters(NodeCase):
+    """Runs a broker whose only controller is a socket that responds to ApiVersions with given feature levels."""
+
+    def setUp(self):
+        super().setUp()
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(self.listener.close)
+        self.node.write_config(
+            process_roles="broker", listeners=f"PLAINTEXT://127.0.0.1:{self.node.port}",
+            controller_quorum_voters=f"9@127.0.0.1:{self.listener.getsockname()[1]}")
+        self.cluster.format()
+
+    def respond_once(self, levels):
+        def respond():
+            connection, _ = self.listener.accept()
+            with connection:
+                version, correlation = decode_binary_at(">hi", connection.recv(4096), 6)
+                body = struct.pack(">i", correlation) + codec.encode(MESSAGES["ApiVersionsResponse"], {
+                    "ApiKeys": [{"ApiKey": 18, "MinVersion": 0, "MaxVersion": 4}], "FinalizedFeaturesEpoch": 1,
+                    "FinalizedFeatures": [{"Name": name, "MinVersionLevel": level, "MaxVersionLevel": level}
+                                          for name, level in levels.items()]}, version)
+                connection.sendall(struct.pack(">i", len(body)) + body)
+                connection.recv(4096)
+        threading.Thread(target=respond, daemon=True).start()
+
+    def assert_passes_the_check(self):
+        self.node.start()
+        until(lambda: os.path.exists(f"{self.data}/.lock") or self.node.process.poll() is not None, "the check ends")
+        self.assertIsNone(self.node.process.poll(), self.node.tail())
+
+    def test_cluster_with_unsupported_finalized_levels_is_refused(self):
+        for name, level in (("metadata.version", 34), ("group.version", 2), ("future.version", 1)):
+            with self.subTest(name):
+                self.respond_once({"metadata.version": 33, name: level})
+                self.assert_refused("runs a newer version", f"{name} is {level}")
+
+    def test_cluster_with_the_levels_of_kafka_4_4_is_accepted(self):
+        self.respond_once({"metadata.version": 33, "share.version": 2, "kraft.version": 1})
+        self.assert_passes_the_check()
+
+    def test_controller_that_never_responds_does_not_block_the_start(self):
+        self.assert_passes_the_check()
+
+
+if __name__ == "__main__":
+    unittest.main()
