@@ -247,7 +247,8 @@ let server: [Target] = [
         "Broker", in: "Server",
         uses: [
             "Bytes", "Model", "Ports", "InternalRecords", "Records", "Configuration", "Telemetry",
-            "Raft", "Metadata", "Controller", "Replication", "LogStorage", "ServerCore", "KRaftServer",
+            "Raft", "Metadata", "Controller", "Replication", "LogStorage", "ServerCore",
+            "KRaftServer",
             "LogManager", "RequestPipeline", "Replicas", "ClusterMembership", "RequestDispatch",
             "KafkaAPIs",
         ], optimize: .buildTime),

@@ -160,7 +160,9 @@ class ControllerUnregistration(unittest.TestCase):
                 f"127.0.0.1:{cluster.controller_port(n)}" for n in cluster.nodes))
             run("storage", "format", "-t", cluster.cluster_id, "-c", node.config, "--release-version", "4.4",
                 "--initial-controllers", voters)
-        cluster.start(60)
+            node.start()
+        for node in cluster.nodes.values():
+            node.wait_ready(60)
         active = until(cluster.controller, "a controller is active")
         other = min(set(cluster.nodes) - {active})
 

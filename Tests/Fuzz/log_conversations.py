@@ -208,7 +208,9 @@ def transaction(s):
             node=group_node,
             GroupId=group,
             **identity,
-            Topics=[dict(Name=topic.name, Partitions=[dict(CommittedOffset=1, CommittedMetadata="metadata")])],
+            Topics=[
+                dict(Name=topic.name, TopicId=topic.id, Partitions=[dict(CommittedOffset=1, CommittedMetadata="text")])
+            ],
         )
         s.call("DescribeTransactions", node=node, TransactionalIds=[transactional_id])
         s.call("ListTransactions", node=node, StateFilters=["Ongoing"], ProducerIdFilters=[producer["ProducerId"]])

@@ -1,4 +1,4 @@
-"""Tests that a node refuses directories and clusters that it cannot serve, and changes no file when it does.
+"""Tests that a node rejects directories and clusters that it cannot serve, and changes no file when it does.
 
 Most tests kill a node and tear its last write, so that a start that reached recovery would change the directory.
 """
@@ -86,7 +86,7 @@ class NodeCase(unittest.TestCase):
         self.node = self.cluster.nodes[1]
         self.data = self.node.properties["log.dirs"]
 
-    def assert_refused(self, *words):
+    def assert_rejected(self, *words):
         before = fingerprint(self.data)
         done = subprocess.run([BINARY, "server-start", self.node.config], capture_output=True, text=True, timeout=60)
         self.assertEqual(done.returncode, 1, done.stderr)
@@ -126,7 +126,7 @@ class UnsupportedDirectories(NodeCase):
         with open(f"{self.data}/recovery-point-offset-checkpoint", "w") as file:
             file.write("0\n1\norders 0 0\n")
 
-    def test_unsupported_metadata_in_the_log_is_refused(self):
+    def test_unsupported_metadata_in_the_log_is_rejected(self):
         self.mark_as_used_by_kafka()
         original = b"".join(read_batches(self.metadata_log))
         kraft_version = keyed_record(struct.pack(">hh", 0, KRAFT_VERSION), struct.pack(">hhb", 0, 2, 0))
@@ -145,12 +145,12 @@ class UnsupportedDirectories(NodeCase):
                 with open(self.metadata_log, "wb") as file:
                     file.write(original)
                 append(self.metadata_log, one, attributes=attributes, tail=b"torn")
-                self.assert_refused(self.data, *words)
+                self.assert_rejected(self.data, *words)
 
-    def test_newer_metadata_version_in_a_snapshot_is_refused(self):
+    def test_newer_metadata_version_in_a_snapshot_is_rejected(self):
         with open(f"{self.data}/__cluster_metadata-0/{1000:020}-{1:010}.checkpoint", "wb") as file:
             file.write(batch(feature("metadata.version", 34), 1))
-        self.assert_refused("metadata.version is 34")
+        self.assert_rejected("metadata.version is 34")
 
     def test_conditions_that_have_ended_do_not_prevent_the_start(self):
         self.mark_as_used_by_kafka()
@@ -162,16 +162,16 @@ class UnsupportedDirectories(NodeCase):
             metadata_record(REMOVE_TOPIC, TOPIC_ID))
         self.assert_starts()
 
-    def test_old_message_format_in_a_directory_from_kafka_is_refused(self):
+    def test_old_message_format_in_a_directory_from_kafka_is_rejected(self):
         self.mark_as_used_by_kafka()
         with open(self.orders, "wb") as file:
             file.write(struct.pack(">qiIbbqi1si1s", 0, 24, 0, 1, 0, 1_500_000_000_000, 1, b"k", 1, b"v"))
-        self.assert_refused("orders-0", "message format v0 or v1")
+        self.assert_rejected("orders-0", "message format v0 or v1")
 
-    def test_coordinator_record_of_a_newer_version_is_refused(self):
+    def test_coordinator_record_of_a_newer_version_is_rejected(self):
         self.mark_as_used_by_kafka()
         append(self.offsets, keyed_record(struct.pack(">hh1sh1si", 1, 1, b"g", 1, b"t", 0), struct.pack(">h", 77)))
-        self.assert_refused("__consumer_offsets-0", "type 1", "unknown version 77")
+        self.assert_rejected("__consumer_offsets-0", "type 1", "unknown version 77")
 
     def test_coordinator_record_of_an_unknown_type_is_skipped_and_retained(self):
         self.mark_as_used_by_kafka()
@@ -183,7 +183,7 @@ class UnsupportedDirectories(NodeCase):
         until(lambda: self.commit(client) == 0, "the coordinator has loaded the partition")
         self.assertIn(unknown, b"".join(read_batches(self.offsets)))
 
-    def test_meta_properties_version_0_is_refused_unless_the_broker_has_migrated(self):
+    def test_meta_properties_version_0_is_rejected_unless_the_broker_has_migrated(self):
         path = f"{self.data}/meta.properties"
         with open(path) as file:
             text = file.read().replace("version=1", "version=0").replace("node.id", "broker.id")
@@ -191,7 +191,7 @@ class UnsupportedDirectories(NodeCase):
             file.write(text)
         inside, outside = f"{self.data}/__cluster_metadata-0", f"{self.node.directory}/aside"
         os.rename(inside, outside)
-        self.assert_refused(self.data, "ZooKeeper mode", "Kafka 3.9")
+        self.assert_rejected(self.data, "ZooKeeper mode", "Kafka 3.9")
         os.rename(outside, inside)
         self.assert_starts()
 
@@ -241,11 +241,11 @@ class UnsupportedClusters(NodeCase):
         until(lambda: os.path.exists(f"{self.data}/.lock") or self.node.process.poll() is not None, "the check ends")
         self.assertIsNone(self.node.process.poll(), self.node.tail())
 
-    def test_cluster_with_unsupported_finalized_levels_is_refused(self):
+    def test_cluster_with_unsupported_finalized_levels_is_rejected(self):
         for name, level in (("metadata.version", 34), ("group.version", 2), ("future.version", 1)):
             with self.subTest(name):
                 self.respond_once({"metadata.version": 33, name: level})
-                self.assert_refused("runs a newer version", f"{name} is {level}")
+                self.assert_rejected("runs a newer version", f"{name} is {level}")
 
     def test_cluster_with_the_levels_of_kafka_4_4_is_accepted(self):
         self.respond_once({"metadata.version": 33, "share.version": 2, "kraft.version": 1})

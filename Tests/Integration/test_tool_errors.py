@@ -44,7 +44,7 @@ INVALID_COMMANDS = [
     ("configs", ["--alter", "--ip", "10.0.0.1", "--add-config", "producer_byte_rate=1"], "Invalid configuration key"),
     ("configs", ["--alter", "--topic", "t", "--delete-config", "retention.ms"], "Invalid config(s): retention.ms"),
     ("client-metrics", ["--delete", "--name", "nope"], "'nope' doesn't exist"),
-    ("cluster", ["unregister-controller", "--id", "9"], "does not support yet"),
+    ("cluster", ["unregister-controller", "--id", "1"], "is the active controller"),
     ("configs", ["--alter", "--broker", "1", "--add-config", "node.id=4"], "node.id"),
     ("console-producer", ["--topic", "a b"], "INVALID_TOPIC_EXCEPTION"),
     ("console-consumer", ["--topic", "nope", "--timeout-ms", "5000"], "Topic 'nope' does not exist"),

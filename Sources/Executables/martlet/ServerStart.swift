@@ -137,14 +137,14 @@ enum ServerStart {
         try check.checkDirectories()
         guard check.hasOtherControllers else { return }
         let loop = try EpollLoop(name: "feature-probe")
-        let refusal = Mutex<StartError?>(nil)
+        let rejection = Mutex<StartError?>(nil)
         try check.checkCluster(on: loop, transport: transport) { error in
-            refusal.withLock { $0 = error }
+            rejection.withLock { $0 = error }
             loop.stop()
         }
         try loop.start()
         loop.join()
-        if let error = refusal.withLock({ $0 }) { throw error }
+        if let error = rejection.withLock({ $0 }) { throw error }
     }
 
     /// The exit code of the process. The first code that is set wins.

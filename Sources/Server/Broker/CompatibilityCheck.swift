@@ -7,10 +7,10 @@ public import ServerCore
 public import Telemetry
 
 /// The check that this build can serve a node's directories and its cluster (decision 0089). It runs before
-/// `BrokerServer.start` and writes nothing, not even a lock file, so the previous software can still use the directories
-/// after a refusal.
+/// `BrokerServer.start` and writes nothing, not even a lock file, so the previous software can still use the
+/// directories after a rejection.
 ///
-/// The check refuses only what it identifies as unsupported. It leaves unreadable and corrupt files to the normal
+/// The check rejects only what it identifies as unsupported. It leaves unreadable and corrupt files to the normal
 /// startup, which can repair them or take a directory offline.
 public struct CompatibilityCheck: Sendable {
     /// How long a node waits for a controller's feature levels if the controllers neither respond nor refuse the
@@ -56,11 +56,11 @@ public struct CompatibilityCheck: Sendable {
             } catch {
                 skipped(path, "\(error)")
             }
-            if let problem { throw Self.refusal(problem) }
+            if let problem { throw Self.rejection(problem) }
         }
     }
 
-    /// Refuses the directories of a ZooKeeper-mode broker. A broker that has migrated to KRaft may keep version 0 of
+    /// Rejects the directories of a ZooKeeper-mode broker. A broker that has migrated to KRaft may keep version 0 of
     /// `meta.properties`, but it has a metadata log.
     private func checkKRaftMode() throws(StartError) {
         let metadataLog = SnapshotStore(in: configuration.metadataDirectory, on: fileSystem)
@@ -73,7 +73,7 @@ public struct CompatibilityCheck: Sendable {
                 skipped(path, "\(error)")
             }
             guard version == 0 else { continue }
-            throw Self.refusal(
+            throw Self.rejection(
                 "\(path) belongs to a broker in ZooKeeper mode, which Martlet does not support. "
                     + "Migrate the cluster to KRaft with Kafka 3.9 first.")
         }
@@ -89,7 +89,7 @@ public struct CompatibilityCheck: Sendable {
         } catch {
             return skipped(path, error.description)
         }
-        if let found { throw Self.refusal(Self.message(for: found, in: path)) }
+        if let found { throw Self.rejection(Self.message(for: found, in: path)) }
     }
 
     private static func message(for found: MetadataIncompatibility, in path: String) -> String {
@@ -105,7 +105,8 @@ public struct CompatibilityCheck: Sendable {
                 + "migration with Kafka 3.9 first."
         case .tieredTopics(let names):
             let shown = names.prefix(namedTopicsMax) + (names.count > namedTopicsMax ? ["..."] : [])
-            return "\(path) belongs to a cluster with tiered topics (\(shown.joined(separator: ", "))). "
+            return
+                "\(path) belongs to a cluster with tiered topics (\(shown.joined(separator: ", "))). "
                 + "Martlet cannot read their remote segments. Start Kafka on this node again, and "
                 + "delete these topics or disable their remote.storage.enable first."
         }
@@ -115,7 +116,7 @@ public struct CompatibilityCheck: Sendable {
         log.debug("compatibilityCheckSkipped", ["directory": path, "cause": cause])
     }
 
-    private static func refusal(_ problem: String) -> StartError {
+    private static func rejection(_ problem: String) -> StartError {
         StartError("\(problem) No file was changed.")
     }
 
@@ -132,7 +133,7 @@ public struct CompatibilityCheck: Sendable {
     /// Compares the finalized feature levels of the running cluster with the supported ones. If no controller reports
     /// its levels in time, the check passes, because all nodes of the cluster may be starting.
     ///
-    /// - Parameter completion: Called once, on `loop`, with the reason to refuse the start or nil.
+    /// - Parameter completion: Called once, on `loop`, with the reason to reject the start or nil.
     /// - Throws: An error if the TLS settings are invalid.
     public func checkCluster(
         on loop: any EventLoop, transport: any Transport,
@@ -149,7 +150,7 @@ public struct CompatibilityCheck: Sendable {
                     let problem = MetadataVersionCheck.unsupportedFeature(among: report.levels)
                 else { return completion(nil) }
                 completion(
-                    Self.refusal(
+                    Self.rejection(
                         "The cluster of controller \(report.controller) runs a newer version: "
                             + "\(problem). Start this node with that version, or upgrade Martlet."))
             }

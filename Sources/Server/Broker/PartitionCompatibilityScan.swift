@@ -13,7 +13,8 @@ internal import ServerCore
 /// them (KIP-915).
 enum PartitionCompatibilityScan {
     /// Returns a message with the first problem and its remedy, or nil if there is none.
-    static func run(in directory: String, on fileSystem: any FileSystem) throws(LogError) -> String? {
+    static func run(in directory: String, on fileSystem: any FileSystem) throws(LogError) -> String?
+    {
         for (partition, path) in try LogDirectory.logs(in: directory, on: fileSystem) {
             let log = try ReadOnlyLog(in: path, on: fileSystem)
             if try log.usesLegacyFormat() {

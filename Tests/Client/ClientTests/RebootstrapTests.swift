@@ -23,7 +23,9 @@ struct RebootstrapTests {
         for case .send(id, let sent) in network.effects { frame = sent }
         var reader = ByteReader(frame.suffix(from: 4))
         let header = try RequestHeader(request: &reader)
-        return (id, header, try ApiVersionsRequest(from: &reader, version: header.requestApiVersion))
+        return (
+            id, header, try ApiVersionsRequest(from: &reader, version: header.requestApiVersion)
+        )
     }
 
     private func makeNetwork() -> NetworkClient {
@@ -34,7 +36,8 @@ struct RebootstrapTests {
         return network
     }
 
-    @Test func `ApiVersions names the expected cluster and broker except on a bootstrap connection`()
+    @Test
+    func `ApiVersions names the expected cluster and broker except on a bootstrap connection`()
         throws
     {
         var network = makeNetwork()
@@ -44,7 +47,9 @@ struct RebootstrapTests {
         #expect(toBootstrap.clusterID == nil && toBootstrap.nodeID == -1)
     }
 
-    @Test func `a client returns to the bootstrap servers when its only broker is misrouted`() throws {
+    @Test func `a client returns to the bootstrap servers when its only broker is misrouted`()
+        throws
+    {
         var network = makeNetwork()
         #expect(network.leastLoadedPeer(now: .zero) == .node(BrokerID(1)))
         let (id, header, _) = try connect(&network, to: .node(BrokerID(1)))
@@ -58,7 +63,8 @@ struct RebootstrapTests {
         #expect(network.leastLoadedPeer(now: .zero) == .bootstrap(0))
     }
 
-    @Test func `a Metadata response with REBOOTSTRAP_REQUIRED moves the client to the bootstrap servers`()
+    @Test
+    func `a Metadata response with REBOOTSTRAP_REQUIRED moves the client to the bootstrap servers`()
         throws
     {
         var cluster = ClientTestHarness.Cluster()

@@ -39,14 +39,15 @@ struct MetadataVersionGateTests {
     @Test(arguments: [31, 32] as [Int16])
     func `an ACL for a CIDR range requires 4.4-IV1`(level: Int16) throws {
         var cluster = try makeCluster(at: level)
-        var rule = AclBinding(.deny, "User:ann", .read, on: .topic, "t")
-        rule.host = "10.0.0.0/8"
+        let rule = AclBinding(.deny, "User:ann", from: "10.0.0.0/8", .read, on: .topic, "t")
         let errors = cluster.applyResult(try cluster.controller.createAcls([rule]))
         #expect(errors.map { $0?.code } == [level < 32 ? .unsupportedVersion : nil])
     }
 
     @Test func `a downgrade from 4.4-IV0 is lossless and one from 4.4-IV1 or 4.4-IV2 is not`() {
-        let losses = (31...33).map { MetadataVersion($0).losesMetadata(at: MetadataVersion($0 - 1)) }
+        let losses = (31...33).map {
+            MetadataVersion($0).losesMetadata(at: MetadataVersion($0 - 1))
+        }
         #expect(losses == [false, true, true])
     }
 

@@ -144,7 +144,9 @@ package struct MetadataCompatibilityScan {
         case .topic(let topic) where findsTieredTopics:
             topicNames[topic.topicID] = topic.name
         case .removeTopic(let topic) where findsTieredTopics:
-            if let name = topicNames.removeValue(forKey: topic.topicID) { tieredTopics.remove(name) }
+            if let name = topicNames.removeValue(forKey: topic.topicID) {
+                tieredTopics.remove(name)
+            }
         case .config(let config) where findsTieredTopics:
             guard config.resourceType == ConfigResourceKind.topic.rawValue,
                 config.name == "remote.storage.enable"

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Configuration
 package import LogStorage
 internal import Model
-package import Ports
+internal import Ports
 internal import Raft
 package import ServerCore
 

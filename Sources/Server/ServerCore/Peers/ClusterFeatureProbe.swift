@@ -1,5 +1,5 @@
 package import Configuration
-package import Model
+internal import Model
 package import Ports
 internal import WireMessages
 
@@ -58,7 +58,8 @@ package final class ClusterFeatureProbe {
             }
             connection?.close()
         }
-        connection.send(ApiVersionsRequest(), versions: 0...0, timeout: PeerConnection.setupTimeout) {
+        connection.send(ApiVersionsRequest(), versions: 0...0, timeout: PeerConnection.setupTimeout)
+        {
             [weak self] _ in
             self?.connectionEnded()
         }
