@@ -173,6 +173,18 @@ let client: [Target] = [
         ], optimize: .buildTime),
 ]
 
+let streams: [Target] = [
+    module("StreamsState", in: "Streams", uses: ["Model", "Serialization"], optimize: .speed),
+    module(
+        "StreamsCore", in: "Streams",
+        uses: ["Bytes", "Model", "Patterns", "Serialization", "StreamsState"], optimize: .speed),
+    module(
+        "MartletStreams", in: "Streams", uses: ["Serialization", "StreamsState", "StreamsCore"]),
+    module(
+        "MartletStreamsTesting", in: "Streams",
+        uses: ["Model", "Serialization", "StreamsState", "StreamsCore"]),
+]
+
 let server: [Target] = [
     module(
         "ServerCore", in: "Server",
@@ -461,8 +473,13 @@ let executables: [Target] = [
 ]
 
 let targets = [
-    system, generators, core, formats, stateMachines, io, client, server, tools, simulation,
+    system, generators, core, formats, stateMachines, io, client, streams, server, tools,
+    simulation,
     executables, unitTests, projectTests,
 ]
 
-let package = Package(name: "martlet", targets: Array(targets.joined()))
+let products: [Product] = ["MartletStreams", "MartletStreamsTesting"].map {
+    .library(name: $0, targets: [$0])
+}
+
+let package = Package(name: "martlet", products: products, targets: Array(targets.joined()))

@@ -7,6 +7,7 @@ enum Layer: String, Sendable {
     case stateMachines = "StateMachines"
     case io = "IO"
     case client = "Client"
+    case streams = "Streams"
     case server = "Server"
     case tools = "Tools"
     case simulation = "Simulation"
@@ -27,6 +28,7 @@ enum Layer: String, Sendable {
                 modules: ["Bytes", "Model", "TextFormats", "InternalRecords", "Configuration"])
         case .io: ModuleSet(layers: [.core, .io], modules: ["TextFormats"])
         case .client: ModuleSet(layers: [.core, .formats, .client])
+        case .streams: ModuleSet(layers: [.core, .formats, .client, .streams])
         case .server: ModuleSet(layers: [.core, .formats, .stateMachines, .io, .server])
         case .tools:
             ModuleSet(
@@ -114,7 +116,8 @@ enum ModuleLayers {
 
     /// The modules that must not use Swift concurrency, because they run on event loops or perform no I/O.
     static let synchronousModules = ModuleSet(
-        layers: [.core, .formats, .stateMachines, .io, .server], modules: ["ClientCore"])
+        layers: [.core, .formats, .stateMachines, .io, .server],
+        modules: ["ClientCore", "StreamsState", "StreamsCore"])
 
     /// The modules that may use `unsafe`.
     static let unsafeModules: Set<String> = [

@@ -1,0 +1,86 @@
+public import Serialization
+public import StreamsCore
+internal import StreamsState
+
+/// A typed writer for an input topic of a ``TopologyTestDriver``.
+public final class TestInputTopic<Key, Value> {
+    private let driver: TopologyTestDriver
+    private let topic: String
+    private let serdes: (key: Serde<Key>, value: Serde<Value>)
+    private var time: Int64
+    private let step: Int64
+
+    init(
+        _ driver: TopologyTestDriver, _ topic: String, _ serdes: (Serde<Key>, Serde<Value>),
+        time: Int64, step: Int64
+    ) {
+        self.driver = driver
+        self.topic = topic
+        self.serdes = serdes
+        self.time = time
+        self.step = step
+    }
+
+    /// Processes a record. `timestamp` is in milliseconds since the Unix epoch, and defaults to the topic's own time.
+    public func pipe(
+        key: Key? = nil, value: Value?, timestamp: Int64? = nil, headers: [RecordHeader] = []
+    ) throws {
+        let keyContext = SerializationContext(topic: topic, isKey: true, headers: headers)
+        let valueContext = SerializationContext(topic: topic, isKey: false, headers: headers)
+        let record = StreamRecord(
+            key: try key.map { try serdes.key.serialize($0, context: keyContext) },
+            value: try value.map { try serdes.value.serialize($0, context: valueContext) },
+            timestamp: timestamp ?? time, headers: headers)
+        if timestamp == nil { time = time.saturatingAdd(step) }
+        try driver.pipe(record, to: topic)
+    }
+
+    /// Processes records in order.
+    public func pipe(_ records: [StreamRecord<Key, Value>]) throws {
+        for record in records {
+            try pipe(
+                key: record.key, value: record.value, timestamp: record.timestamp,
+                headers: record.headers)
+        }
+    }
+}
+
+/// A typed reader for a topic that the topology of a ``TopologyTestDriver`` writes to. Reading removes the records.
+public struct TestOutputTopic<Key, Value> {
+    let driver: TopologyTestDriver
+    let topic: String
+    let keySerde: Serde<Key>
+    let valueSerde: Serde<Value>
+
+    public var isEmpty: Bool { driver.unreadRecordCount(in: topic) == 0 }
+
+    /// Returns the next record, or nil if there is none.
+    public func readRecord() throws -> StreamRecord<Key, Value>? { try readRecords(limit: 1).first }
+
+    /// Returns up to `limit` records, in the order in which they were written.
+    public func readRecords(limit: Int = .max) throws -> [StreamRecord<Key, Value>] {
+        try driver.readRawRecords(from: topic, limit: limit).map { record in
+            let keyContext = SerializationContext(
+                topic: topic, isKey: true, headers: record.headers)
+            let valueContext = SerializationContext(
+                topic: topic, isKey: false, headers: record.headers)
+            return StreamRecord(
+                key: try record.key.map { try keySerde.deserialize($0, context: keyContext) },
+                value: try record.value.map {
+                    try valueSerde.deserialize($0, context: valueContext)
+                },
+                timestamp: record.timestamp, headers: record.headers)
+        }
+    }
+
+    /// Returns the values of all records.
+    public func readValues() throws -> [Value?] { try readRecords().map(\.value) }
+
+    /// Returns the last value of each key, without the keys whose last record is a tombstone. Records without a key
+    /// are ignored.
+    public func readTable() throws -> [Key: Value] where Key: Hashable {
+        try readRecords().reduce(into: [:]) { table, record in
+            if let key = record.key { table[key] = record.value }
+        }
+    }
+}

@@ -1,0 +1,226 @@
+internal import Model
+internal import Serialization
+public import StreamsState
+
+/// The interface between a processor and its task, apart from forwarding. Times are in milliseconds since the Unix
+/// epoch. A context may be used only from the callbacks of its task.
+public class ProcessingContext {
+    /// The name of the processor in the topology.
+    public final let processorName: String
+    final let task: TaskContext
+
+    init(processorName: String, task: TaskContext) {
+        self.processorName = processorName
+        self.task = task
+    }
+
+    public final var applicationID: String { task.options.applicationID }
+    public final var options: ProcessingOptions { task.options }
+    public final var taskID: StreamTaskID { task.id }
+
+    /// The position of the input record that caused the current call, or nil in a punctuation.
+    public final var inputPosition: InputPosition? { task.position }
+
+    /// The largest timestamp that the task has processed, or -1 before the first record.
+    public final var streamTime: Int64 { task.streamTime }
+
+    /// The system time at the start of the current batch of records.
+    public final var wallClockTime: Int64 { task.wallClockTime }
+
+    /// Returns a store that is connected to this processor, or a global store, which is read-only. Call this method
+    /// once, when the processor is created.
+    public final func store<Store>(_ definition: StoreDefinition<Store>) throws(ProcessorError)
+        -> Store
+    {
+        try store(named: definition.name)
+    }
+
+    /// Returns a store by name, for example one that the DSL materialized.
+    public final func store<Store>(named name: String, as type: Store.Type = Store.self)
+        throws(ProcessorError)
+        -> Store
+    {
+        guard let (definition, access) = task.findStore(name, processorName) else {
+            throw ProcessorError(
+                "Store \(name) is not connected to processor \(processorName). Add it to the processor's stores."
+            )
+        }
+        guard let store = definition.open(access, as: type) else {
+            throw ProcessorError(
+                "Store \(name) is not a \(type). Use the types with which it was defined.")
+        }
+        return store
+    }
+
+    /// Calls `callback` with the current time once per `interval`, which must be at least one millisecond.
+    ///
+    /// A stream-time punctuation is aligned to the epoch and first runs after the next record. A wall-clock
+    /// punctuation first runs after one interval. With an `anchor`, both run at `anchor + n * interval` (KIP-1146).
+    /// Missed periods cause one call.
+    @discardableResult
+    public final func schedule(
+        every interval: Duration, _ type: PunctuationType, anchor: Int64? = nil,
+        _ callback: @escaping (_ time: Int64) throws -> Void
+    ) throws(ProcessorError) -> Punctuation {
+        let interval = interval.inMilliseconds
+        guard interval >= 1, anchor ?? 0 >= 0 else {
+            throw ProcessorError(
+                "A punctuation needs an interval of at least 1 ms and an anchor that is not negative."
+            )
+        }
+        guard task.collector != nil else {
+            throw ProcessorError("A global processor cannot schedule punctuations.")
+        }
+        let (queue, now, start) =
+            switch type {
+            case .streamTime: (task.streamTimePunctuations, streamTime, Int64(0))
+            case .wallClock:
+                (task.wallClockPunctuations, wallClockTime, wallClockTime.saturatingAdd(interval))
+            }
+        let punctuation = Punctuation(
+            processor: processorName, dueTime: anchor ?? start, interval: interval,
+            callback: callback)
+        if let anchor, anchor < now { punctuation.advance(past: now) }
+        queue.add(punctuation)
+        return punctuation
+    }
+
+    /// Requests a commit soon after the current record.
+    public final func requestCommit() { task.isCommitRequested = true }
+
+    /// Counts the current record as dropped, and reports the reason to the application's log.
+    public final func recordDropped(_ reason: @autoclosure () -> String) {
+        task.drop(in: processorName, at: task.position, reason: reason())
+    }
+
+    /// Calls `callback` with the new stream time whenever the wall clock advances it. See
+    /// ``ProcessingOptions/quietInputTimeout``. Callbacks run in topology order and may forward records.
+    public final func onQuietInput(_ callback: @escaping (_ streamTime: Int64) throws -> Void) {
+        task.quietInputHooks.append((processorName, callback))
+    }
+
+    /// Calls `callback` in every commit, after the record caches were flushed. It may write to stores.
+    package final func beforeCommit(_ callback: @escaping () throws -> Void) {
+        task.commitHooks.append((processorName, { _ in try callback() }))
+    }
+
+    /// A value that is committed with the task's input offsets (Kafka's `ProcessorMetadata`). It must never decrease.
+    package final subscript(metadata key: String) -> Int64? {
+        get { task.processorMetadata[key] }
+        set { task.processorMetadata[key] = newValue }
+    }
+
+    /// The position, timestamp and headers of the current record. An operator that emits a buffered record sets the
+    /// context with which it was buffered, and restores the previous one afterwards.
+    package final var recordContext: RecordContext {
+        get { task.stores.record }
+        set { task.stores.record = newValue }
+    }
+
+    /// Adds a child. Only contexts that forward records override this method.
+    func connect(_ child: any AnyProcessorNode) {}
+}
+
+/// The context of a ``Processor`` that forwards records with keys of type `Key` and values of type `Value`.
+public final class ProcessorContext<Key, Value>: ProcessingContext {
+    private var children: [ProcessorNode<Key, Value>] = []
+
+    /// Passes a record to all children, in the order in which they were added, and returns when they have processed
+    /// it. The caller must not catch the errors of this method.
+    public func forward(_ record: StreamRecord<Key, Value>) throws {
+        let previous = try enter(timestamp: record.timestamp, headers: record.headers)
+        defer { leave(previous) }
+        for child in children { try child.receive(record) }
+    }
+
+    /// Passes a record to the child `name` only.
+    public func forward(_ record: StreamRecord<Key, Value>, to name: String) throws {
+        let previous = try enter(timestamp: record.timestamp, headers: record.headers)
+        defer { leave(previous) }
+        guard let child = children.first(where: { $0.name == name }) else {
+            throw ProcessorError("\(name) is not a child of processor \(processorName).")
+        }
+        try child.receive(record)
+    }
+
+    override func connect(_ child: any AnyProcessorNode) {
+        guard let child = child as? ProcessorNode<Key, Value> else {
+            preconditionFailure("Topology checks the record types of a node's parents")
+        }
+        children.append(child)
+    }
+
+    /// Makes a forwarded record the current one, as Kafka does. Returns what to restore, or nil if nothing changed.
+    private func enter(timestamp: Int64, headers: [RecordHeader]) throws(ProcessorError) -> (
+        Int64, [RecordHeader]
+    )? {
+        guard task.canForward else {
+            throw ProcessorError(
+                "A processor cannot forward records while it is created or closed.")
+        }
+        let stores = task.stores
+        if timestamp == stores.record.timestamp, headers.isEmpty, stores.record.headers.isEmpty {
+            return nil
+        }
+        guard timestamp >= 0 else {
+            throw ProcessorError("The forwarded timestamp \(timestamp) is negative.")
+        }
+        defer { (stores.record.timestamp, stores.record.headers) = (timestamp, headers) }
+        return (stores.record.timestamp, stores.record.headers)
+    }
+
+    private func leave(_ previous: (Int64, [RecordHeader])?) {
+        if let previous { (task.stores.record.timestamp, task.stores.record.headers) = previous }
+    }
+}
+
+/// The context of a ``FixedKeyProcessor``.
+public final class FixedKeyProcessorContext<Key, Value>: ProcessingContext {
+    private let base: ProcessorContext<Key, Value>
+
+    package init(_ base: ProcessorContext<Key, Value>) {
+        self.base = base
+        super.init(processorName: base.processorName, task: base.task)
+    }
+
+    /// Passes a record to the child `name`, or to all children if `name` is nil.
+    public func forward(_ record: FixedKeyRecord<Key, Value>, to name: String? = nil) throws {
+        let record = StreamRecord(
+            key: record.key, value: record.value, timestamp: record.timestamp,
+            headers: record.headers)
+        if let name { try base.forward(record, to: name) } else { try base.forward(record) }
+    }
+}
+
+/// A processor or a sink in one task, without its record types.
+protocol AnyProcessorNode: AnyObject {
+    var name: String { get }
+    var processedRecords: Int { get }
+    func close() throws
+}
+
+/// A processor or a sink in one task. It applies the processing error handler, so that a skipped record affects only
+/// this node and its descendants.
+final class ProcessorNode<Key, Value>: AnyProcessorNode {
+    let name: String
+    private(set) var processedRecords = 0
+    private let processor: any Processor<Key, Value>
+    private let task: TaskContext
+
+    init(_ processor: any Processor<Key, Value>, name: String, task: TaskContext) {
+        self.processor = processor
+        self.name = name
+        self.task = task
+    }
+
+    func receive(_ record: StreamRecord<Key, Value>) throws {
+        processedRecords &+= 1
+        do {
+            try processor.process(record)
+        } catch {
+            try task.handle(error, as: .processing, in: name)
+        }
+    }
+
+    func close() throws { try processor.close() }
+}

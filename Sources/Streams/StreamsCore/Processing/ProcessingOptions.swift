@@ -1,0 +1,72 @@
+/// The settings that determine how tasks process records. The defaults are those of Kafka Streams.
+public struct ProcessingOptions: Sendable {
+    /// The prefix of all internal topics, and the group ID (`application.id`).
+    public var applicationID: String
+
+    /// The time that a task waits for an input that is empty and has no lag, in order to process records in timestamp
+    /// order (`max.task.idle.ms`, KIP-695). At zero, it waits only for inputs that have lag. At nil, it never waits.
+    public var maxTaskIdle: Duration? = .zero
+
+    /// The number of buffered records above which fetching from a partition pauses (`buffered.records.per.partition`).
+    public var bufferedRecordsPerPartition = 1000
+
+    /// The number of buffered bytes above which fetching from a partition pauses.
+    public var bufferedBytesPerPartition = 16 << 20
+
+    /// The timestamps of sources that have no extractor (`default.timestamp.extractor`).
+    public var timestampPolicy = TimestampPolicy.failOnInvalid
+
+    /// The time without input after which stream time follows the wall clock, so that windows close. It applies only
+    /// while no input of the task has lag. Records that arrive afterwards can be late, so results then depend on
+    /// timing. At nil, only records advance stream time, as in Kafka.
+    public var quietInputTimeout: Duration?
+
+    /// The minimum wall-clock time between two searches for closed windows by joins and emit-on-close aggregations.
+    public var windowEmitInterval = Duration.seconds(1)
+
+    /// The handler of records that a source cannot deserialize.
+    public var deserializationErrorHandler = ErrorHandler.fail
+
+    /// The handler of errors that processors and punctuators throw.
+    public var processingErrorHandler = ErrorHandler.fail
+
+    /// The handler of records that a sink cannot serialize or that the broker rejects.
+    public var productionErrorHandler = ErrorHandler.fail
+
+    /// The topic that receives failed records (`errors.dead.letter.queue.topic.name`).
+    public var deadLetterTopic: String?
+
+    public init(applicationID: String) { self.applicationID = applicationID }
+}
+
+/// A built-in way to determine the timestamp of an input record.
+public enum TimestampPolicy: Hashable, Sendable {
+    /// Uses the record's timestamp, and stops the task if it is negative.
+    case failOnInvalid
+    /// Uses the record's timestamp, and drops the record if it is negative.
+    case skipInvalid
+    /// Uses the record's timestamp, or the largest timestamp of the partition so far if it is negative.
+    case usePartitionTime
+    /// Uses the time of processing.
+    case wallClock
+}
+
+/// The source of the event time of input records.
+public enum TimestampExtractor<Key, Value>: Sendable {
+    case policy(TimestampPolicy)
+    /// A function that returns milliseconds since the Unix epoch. `partitionTime` is the largest timestamp of the
+    /// partition so far, or -1. A negative result drops the record.
+    case custom(
+        @Sendable (_ record: StreamRecord<Key, Value>, _ partitionTime: Int64) throws -> Int64)
+}
+
+/// The choice of partitions for the records of a sink.
+public enum StreamPartitioner<Key, Value>: Sendable {
+    /// Partitions by the murmur2 hash of the returned bytes. Windowed keys use this to partition by the inner key.
+    case hashing(@Sendable (_ topic: String, _ key: Key) throws -> [UInt8])
+    /// Sends the record to each returned partition (KIP-837). An empty result drops the record, and nil partitions
+    /// it by key.
+    case custom(
+        @Sendable (_ topic: String, _ key: Key?, _ value: Value?, _ partitionCount: Int32) throws ->
+            [Int32]?)
+}

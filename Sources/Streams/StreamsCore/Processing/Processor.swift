@@ -1,0 +1,74 @@
+/// A step of a topology, which receives one record at a time.
+///
+/// Each task creates its own instance after its stores are restored, and passes it a ``ProcessorContext``. The
+/// initializer looks up stores and schedules punctuations.
+///
+///     struct Counter: Processor {
+///         let context: ProcessorContext<String, Int64>
+///         let counts: KeyValueStore<String, Int64>
+///
+///         func process(_ record: StreamRecord<String, String>) throws {
+///             guard let key = record.key else { return }
+///             let count = try (counts.get(key) ?? 0) + 1
+///             try counts.put(key, count)
+///             try context.forward(record.withValue(count))
+///         }
+///     }
+public protocol Processor<Key, Value>: SendableMetatype {
+    associatedtype Key
+    associatedtype Value
+
+    /// Processes a record. An error goes to ``ProcessingOptions/processingErrorHandler``.
+    func process(_ record: StreamRecord<Key, Value>) throws
+
+    /// Releases the processor's resources when its task closes. It must not forward records or write to stores.
+    func close() throws
+}
+
+extension Processor {
+    public func close() {}
+}
+
+/// A processor that cannot change keys, so that no repartitioning is needed after it (KIP-820).
+public protocol FixedKeyProcessor<Key, Value>: SendableMetatype {
+    associatedtype Key
+    associatedtype Value
+
+    /// Processes a record. An error goes to ``ProcessingOptions/processingErrorHandler``.
+    func process(_ record: FixedKeyRecord<Key, Value>) throws
+
+    /// Releases the processor's resources when its task closes. It must not forward records or write to stores.
+    func close() throws
+}
+
+extension FixedKeyProcessor {
+    public func close() {}
+}
+
+/// A processor that calls a closure for each record.
+public struct ClosureProcessor<Key, Value>: Processor {
+    @usableFromInline let body: (StreamRecord<Key, Value>) throws -> Void
+
+    @inlinable
+    public init(_ body: @escaping (StreamRecord<Key, Value>) throws -> Void) { self.body = body }
+
+    @inlinable
+    public func process(_ record: StreamRecord<Key, Value>) throws { try body(record) }
+}
+
+/// A decorator of every processor in a topology, for example for tracing (KIP-1112).
+public protocol ProcessorWrapper: Sendable {
+    /// Returns the processor that runs in place of `processor`. `context.processorName` identifies it.
+    func wrap<Key, Value>(_ processor: any Processor<Key, Value>, context: ProcessingContext)
+        -> any Processor<Key, Value>
+}
+
+/// The adapter that runs a fixed-key processor in a node.
+struct FixedKeyAdapter<Base: FixedKeyProcessor>: Processor {
+    let base: Base
+
+    func process(_ record: StreamRecord<Base.Key, Base.Value>) throws {
+        try base.process(FixedKeyRecord(record))
+    }
+    func close() throws { try base.close() }
+}

@@ -1,0 +1,73 @@
+internal import StreamsState
+
+/// The clock of a punctuation.
+public enum PunctuationType: Hashable, Sendable {
+    /// The largest timestamp that the task has processed.
+    case streamTime
+    /// The system time.
+    case wallClock
+}
+
+/// A periodic callback of a processor (Kafka's `Cancellable`).
+public final class Punctuation {
+    let processor: String
+    let interval: Int64
+    var dueTime: Int64
+    /// Nil after cancellation.
+    private(set) var callback: ((Int64) throws -> Void)?
+
+    init(
+        processor: String, dueTime: Int64, interval: Int64,
+        callback: @escaping (Int64) throws -> Void
+    ) {
+        self.processor = processor
+        self.dueTime = dueTime
+        self.interval = interval
+        self.callback = callback
+    }
+
+    /// Stops further calls. The callback itself may call this method.
+    public func cancel() { callback = nil }
+
+    /// Moves to the first period that starts after `time`, so that missed periods cause only one call.
+    func advance(past time: Int64) {
+        let elapsed = time.saturatingSubtract(dueTime)
+        dueTime = (time - elapsed % interval).saturatingAdd(interval)
+        if dueTime <= time { cancel() }
+    }
+}
+
+/// The punctuations of one clock, ordered by due time and then by the time of scheduling.
+final class PunctuationQueue {
+    private var punctuations: [Punctuation] = []
+    /// The earliest due time, or `Int64.max` if there is none.
+    private(set) var nextDueTime = Int64.max
+
+    func add(_ punctuation: Punctuation) {
+        // Removing cancelled entries here keeps the queue bounded if a processor reschedules for every record.
+        punctuations.removeAll { $0.callback == nil }
+        let index = punctuations.firstIndex { $0.dueTime > punctuation.dueTime }
+        punctuations.insert(punctuation, at: index ?? punctuations.count)
+        nextDueTime = punctuations[0].dueTime
+    }
+
+    /// Calls `run` once with each punctuation that is due. Those that `run` schedules wait for the next call.
+    func runDue(at time: Int64, _ run: (Punctuation) throws(StreamsError) -> Void)
+        throws(StreamsError)
+    {
+        let due = Array(punctuations.prefix { $0.dueTime <= time })
+        punctuations.removeFirst(due.count)
+        nextDueTime = punctuations.first?.dueTime ?? .max
+        for punctuation in due where punctuation.callback != nil {
+            punctuation.advance(past: time)
+            add(punctuation)
+            try run(punctuation)
+        }
+    }
+
+    func removeAll() {
+        for punctuation in punctuations { punctuation.cancel() }
+        punctuations = []
+        nextDueTime = .max
+    }
+}

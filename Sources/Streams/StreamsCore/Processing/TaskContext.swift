@@ -1,0 +1,179 @@
+internal import Serialization
+internal import StreamsState
+
+/// The totals of a task since it was created.
+package struct TaskCounters: Hashable, Sendable {
+    package var processedRecords = 0
+    package var consumedBytes = 0
+    /// Records that were late or invalid, or that an error handler skipped.
+    package var droppedRecords = 0
+    package var punctuations = 0
+    /// Records that were passed to the collector, including changelog and dead-letter records.
+    package var producedRecords = 0
+    package var producedBytes = 0
+    package var deadLetters = 0
+    /// Records that were processed although another input of the task was empty.
+    package var enforcedProcessing = 0
+    /// The largest difference between stream time and the timestamp of a record, in milliseconds.
+    package var maxLateness: Int64 = 0
+}
+
+/// The report of a dropped record.
+package struct DroppedRecord: Sendable {
+    package let processor: String?
+    package let input: InputPosition?
+    package let reason: String
+}
+
+/// The state that all nodes of one task share.
+final class TaskContext: ChangelogWriter {
+    typealias Hook = (processor: String, run: (Int64) throws -> Void)
+
+    let id: StreamTaskID
+    let options: ProcessingOptions
+    let state: TaskState
+    let stores: StoreContext
+    /// Nil in a global task.
+    let collector: (any RecordCollector)?
+    /// Returns a store for a processor, or nil if the processor may not use it.
+    var findStore: (_ store: String, _ processor: String) -> (ErasedStoreDefinition, StoreAccess)? =
+        { _, _ in nil }
+    var onDrop: ((DroppedRecord) -> Void)?
+
+    var wallClockTime: Int64 = 0
+    var streamTime: Int64 = -1
+    /// The serialized form of the record that is being processed.
+    var input: InputRecord?
+    /// False while processors are created or closed.
+    var canForward = false
+    var isCommitRequested = false
+    var processorMetadata: [String: Int64] = [:]
+    var counters = TaskCounters()
+    let streamTimePunctuations = PunctuationQueue()
+    let wallClockPunctuations = PunctuationQueue()
+    var quietInputHooks: [Hook] = []
+    var commitHooks: [Hook] = []
+
+    init(
+        id: StreamTaskID, options: ProcessingOptions, state: TaskState,
+        collector: (any RecordCollector)?
+    ) {
+        self.id = id
+        self.options = options
+        self.state = state
+        self.collector = collector
+        stores = state.context
+    }
+
+    var position: InputPosition? {
+        guard let topic = stores.record.topic else { return nil }
+        return InputPosition(
+            topic: topic, partition: stores.record.partition, offset: stores.record.offset)
+    }
+
+    /// Releases the callbacks, which refer to the processors.
+    func removeCallbacks() {
+        streamTimePunctuations.removeAll()
+        wallClockPunctuations.removeAll()
+        quietInputHooks = []
+        commitHooks = []
+    }
+
+    // MARK: Output
+
+    func send(_ record: OutputRecord) throws(StreamsError) {
+        counters.producedRecords += 1
+        counters.producedBytes += (record.key?.count ?? 0) + (record.value?.count ?? 0)
+        do {
+            try collector?.send(record)
+        } catch {
+            throw failure(.production, error, in: record.origin.processor)
+        }
+    }
+
+    func write(_ record: ChangelogRecord, to topic: String) throws {
+        try send(
+            OutputRecord(
+                topic: topic, partitioning: .partition(id.partition), key: record.key,
+                value: record.value,
+                timestamp: record.timestamp, headers: record.headers,
+                origin: OutputOrigin(purpose: .changelog, processor: nil, input: position)))
+    }
+
+    // MARK: Errors
+
+    func drop(in processor: String?, at input: InputPosition?, reason: @autoclosure () -> String) {
+        counters.droppedRecords += 1
+        onDrop?(DroppedRecord(processor: processor, input: input, reason: reason()))
+    }
+
+    /// Adds the current position to an error, unless it has one.
+    func failure(_ kind: StreamsError.Kind, _ error: any Error, in processor: String?)
+        -> StreamsError
+    {
+        error as? StreamsError
+            ?? StreamsError(
+                kind: error is StateStoreError ? .state : kind, taskID: id, processor: processor,
+                input: position,
+                cause: error)
+    }
+
+    /// Passes an error to the handler of `kind`, and returns if the handler skips the record. Store failures and
+    /// errors that have already stopped a downstream node bypass the handler.
+    func handle(_ error: any Error, as kind: StreamsError.Kind, in processor: String?)
+        throws(StreamsError)
+    {
+        let located = failure(kind, error, in: processor)
+        if error is StreamsError || located.kind == .state { throw located }
+        // During a cache flush, the current record is an earlier one whose bytes are gone.
+        let raw = stores.record.topic != nil && input?.offset == stores.record.offset ? input : nil
+        try handle(
+            located,
+            record: FailedRecord(
+                key: raw?.key, value: raw?.value, timestamp: stores.record.timestamp,
+                headers: raw?.headers ?? stores.record.headers))
+    }
+
+    func handle(_ error: StreamsError, record: FailedRecord) throws(StreamsError) {
+        let handler =
+            switch error.kind {
+            case .deserialization: options.deserializationErrorHandler
+            case .processing: options.processingErrorHandler
+            case .production: options.productionErrorHandler
+            case .timestamp, .state, .lifecycle: throw error
+            }
+        let response = handler.handle(error, record)
+        let deadLetters =
+            response.deadLetters ?? options.deadLetterTopic.map {
+                [($0, deadLetter(for: error, record))]
+            } ?? []
+        for (topic, letter) in deadLetters where collector != nil {
+            counters.deadLetters += 1
+            try send(
+                OutputRecord(
+                    topic: topic, partitioning: .byKey, key: letter.key, value: letter.value,
+                    timestamp: letter.timestamp < 0 ? wallClockTime : letter.timestamp,
+                    headers: letter.headers,
+                    origin: OutputOrigin(purpose: .deadLetter, processor: nil, input: error.input)))
+        }
+        guard response.resumes else { throw error }
+        drop(in: error.processor, at: error.input, reason: String(describing: error.cause))
+    }
+
+    /// Adds the headers of KIP-1034. Swift errors have no stack trace, so that header holds the full description.
+    private func deadLetter(for error: StreamsError, _ record: FailedRecord) -> FailedRecord {
+        let fields: [(String, String?)] = [
+            ("exception", String(reflecting: type(of: error.cause))),
+            ("message", String(describing: error.cause)),
+            ("stacktrace", error.description),
+            ("topic", error.input?.topic),
+            ("partition", String(error.input?.partition ?? -1)),
+            ("offset", String(error.input?.offset ?? -1)),
+        ]
+        var record = record
+        record.headers += fields.map { name, value in
+            RecordHeader(key: "__streams.errors.\(name)", value: value.map { Array($0.utf8) })
+        }
+        return record
+    }
+}

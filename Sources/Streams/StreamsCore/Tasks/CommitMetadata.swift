@@ -1,0 +1,55 @@
+internal import Bytes
+internal import StreamsState
+
+/// The metadata of a committed input offset (Kafka's `TopicPartitionMetadata`).
+package struct CommitMetadata: Hashable, Sendable {
+    /// The largest timestamp that was processed in the partition, or -1.
+    package var partitionTime: Int64
+    package var processorMetadata: [String: Int64]
+
+    package init(partitionTime: Int64, processorMetadata: [String: Int64] = [:]) {
+        self.partitionTime = partitionTime
+        self.processorMetadata = processorMetadata
+    }
+
+    /// Decodes version 1 or 2. Returns nil for other metadata, such as that of an offset reset.
+    package init?(encoded: String) {
+        guard let bytes = SharedBytes(base64: encoded)?.array, bytes.first == 1 || bytes.first == 2
+        else { return nil }
+        var reader = FieldReader(bytes, position: 1)
+        guard let time = reader.int64() else { return nil }
+        self.init(partitionTime: time)
+        guard bytes[0] == 2, let count = reader.int32() else { return }
+        for _ in 0..<max(count, 0) {
+            guard case let name?? = reader.sized(), let value = reader.int64() else { return nil }
+            processorMetadata[String(decoding: name, as: UTF8.self)] = value
+        }
+    }
+
+    package var encoded: String {
+        var bytes: [UInt8] = [2]
+        bytes.append(int64: partitionTime)
+        if !processorMetadata.isEmpty {
+            bytes.append(int32: Int32(clamping: processorMetadata.count))
+        }
+        for (name, value) in processorMetadata.sorted(by: { $0.key < $1.key }) {
+            bytes.append(sized: Array(name.utf8))
+            bytes.append(int64: value)
+        }
+        return SharedBytes(bytes).base64
+    }
+}
+
+/// The committed offset of one input topic, in the partition of its task.
+package struct InputOffset: Hashable, Sendable {
+    package var topic: String
+    /// The offset of the next record to process.
+    package var offset: Int64
+    package var metadata: String
+
+    package init(topic: String, offset: Int64, metadata: String) {
+        self.topic = topic
+        self.offset = offset
+        self.metadata = metadata
+    }
+}

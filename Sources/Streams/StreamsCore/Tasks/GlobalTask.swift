@@ -1,0 +1,89 @@
+package import StreamsState
+
+/// The task that applies all partitions of the global topics to the global stores.
+///
+/// It must run on the same thread as the tasks that read its stores. Its offsets are committed with the stores, not to
+/// the group.
+package final class GlobalTask {
+    package let subtopology: Subtopology
+    package let state: TaskState
+    private let context: TaskContext
+    private var graph = NodeGraph()
+    private var inputs: [String: (reader: any SourceReader, store: ByteStore)] = [:]
+
+    /// Creates the processors. `subtopology` is `TopologyPlan.global`, and `state` must hold its stores.
+    package init(subtopology: Subtopology, state: TaskState, options: ProcessingOptions, now: Int64)
+        throws(StreamsError)
+    {
+        self.subtopology = subtopology
+        self.state = state
+        context = TaskContext(
+            id: StreamTaskID(subtopology: -1, partition: -1), options: options, state: state,
+            collector: nil)
+        context.wallClockTime = now
+        try graph.build(subtopology, task: context, global: nil)
+        for store in state.stores {
+            guard let topic = store.descriptor.changelogTopic else { continue }
+            inputs[topic] = (
+                try graph.makeReader(for: topic, in: subtopology, task: context), store
+            )
+        }
+    }
+
+    /// The handle that `StreamTask.start` takes.
+    package var stores: GlobalStores { GlobalStores(state: state) }
+    package var topics: [String] { subtopology.sourceTopics }
+    package var counters: TaskCounters { context.counters }
+
+    /// The receiver of a report for each dropped record.
+    package var onDrop: ((DroppedRecord) -> Void)? {
+        get { context.onDrop }
+        set { context.onDrop = newValue }
+    }
+
+    /// Returns the next offset to read, or nil to start at the beginning.
+    package func offset(of topic: String, partition: Int32) -> Int64? {
+        inputs[topic]?.store.changelogOffset(partition: partition)
+    }
+
+    /// Processes committed records of one of `topics`. `position` is the consumer's next offset.
+    package func process(
+        _ records: [InputRecord], from topic: String, partition: Int32, position: Int64, now: Int64
+    )
+        throws(StreamsError)
+    {
+        guard let (reader, store) = inputs[topic] else {
+            preconditionFailure("\(topic) is not a global topic")
+        }
+        context.wallClockTime = now
+        for record in records {
+            context.input = record
+            context.stores.record = RecordContext(
+                topic: topic, partition: partition, offset: record.offset,
+                timestamp: record.timestamp,
+                headers: record.headers)
+            guard let timestamp = try reader.load(record, partitionTime: -1) else { continue }
+            context.counters.processedRecords += 1
+            context.counters.consumedBytes += record.byteCount
+            context.stores.record.timestamp = timestamp
+            try reader.forward()
+        }
+        store.setChangelogOffset(position, partition: partition)
+    }
+
+    /// Commits the stores with their offsets.
+    package func commit() throws(StreamsError) {
+        context.stores.record = RecordContext(timestamp: context.wallClockTime)
+        do {
+            try state.commit()
+        } catch {
+            throw context.failure(.state, error, in: nil)
+        }
+    }
+
+    /// Closes the processors and discards uncommitted writes. `state` stays open.
+    package func close() throws(StreamsError) {
+        defer { state.abort() }
+        try graph.close(task: context)
+    }
+}

@@ -1,0 +1,123 @@
+internal import StreamsState
+
+/// The fetched records of one input partition (Kafka's `RecordQueue`).
+final class RecordQueue {
+    let topic: String
+    let reader: any SourceReader
+    /// The timestamp of the first record, which `reader` holds in deserialized form. Nil if the queue is empty.
+    private(set) var headTimestamp: Int64?
+    var partitionTime: Int64 = -1
+    /// The offset after the last fetched record or control batch, or nil if it is unknown.
+    var position: Int64?
+    /// The number of offsets after `position` that can be fetched, or nil if it is unknown.
+    var lag: Int64?
+    /// The wall-clock time at which the task stops waiting for this partition.
+    var idleDeadline: Int64?
+    private(set) var byteCount = 0
+    private var records: [InputRecord] = []
+    private var start = 0
+
+    init(topic: String, reader: any SourceReader) {
+        self.topic = topic
+        self.reader = reader
+    }
+
+    var count: Int { records.count - start }
+    var head: InputRecord { records[start] }
+
+    /// The offset to commit: that of the first unprocessed record, or else the position.
+    var nextOffset: Int64? { count > 0 ? records[start].offset : position }
+
+    func append(_ fetched: [InputRecord]) {
+        for record in fetched { byteCount += record.byteCount }
+        if count == 0 {
+            records = fetched
+        } else {
+            records.removeFirst(start)
+            records += fetched
+        }
+        start = 0
+    }
+
+    func removeHead() {
+        byteCount -= records[start].byteCount
+        headTimestamp = nil
+        start += 1
+        if start == records.count { (records, start) = ([], 0) }
+    }
+
+    /// Deserializes the first record, and removes the records that are dropped on the way.
+    func loadHead(task: TaskContext) throws(StreamsError) {
+        while headTimestamp == nil, count > 0 {
+            let record = records[start]
+            task.stores.record = RecordContext(
+                topic: topic, partition: task.id.partition, offset: record.offset,
+                timestamp: record.timestamp)
+            headTimestamp = try reader.load(record, partitionTime: partitionTime)
+            if headTimestamp == nil { removeHead() }
+        }
+    }
+}
+
+extension InputRecord {
+    var byteCount: Int { (key?.count ?? 0) + (value?.count ?? 0) }
+}
+
+/// The inputs of a task, which yield their records in timestamp order.
+///
+/// The non-empty queues form a binary heap with the same sift rules as Java's `PriorityQueue`, so that records with
+/// equal timestamps are processed in the same order as in Kafka.
+struct PartitionGroup {
+    var queues: [RecordQueue] = []
+    private var heap: [(timestamp: Int64, queue: Int)] = []
+
+    var hasRecords: Bool { !heap.isEmpty }
+    var hasEmptyQueue: Bool { heap.count < queues.count }
+
+    /// Adds a queue to the heap, unless it is empty.
+    mutating func offer(_ queue: Int) {
+        guard let timestamp = queues[queue].headTimestamp else { return }
+        var index = heap.count
+        heap.append((timestamp, queue))
+        while index > 0, timestamp < heap[(index - 1) / 2].timestamp {
+            heap.swapAt(index, (index - 1) / 2)
+            index = (index - 1) / 2
+        }
+    }
+
+    /// Removes the queue with the smallest timestamp from the heap.
+    mutating func poll() -> (timestamp: Int64, queue: Int)? {
+        guard let last = heap.popLast() else { return nil }
+        guard let first = heap.first else { return last }
+        heap[0] = last
+        var index = 0
+        while 2 * index + 1 < heap.count {
+            var child = 2 * index + 1
+            if child + 1 < heap.count, heap[child].timestamp > heap[child + 1].timestamp {
+                child += 1
+            }
+            if last.timestamp <= heap[child].timestamp { break }
+            heap.swapAt(index, child)
+            index = child
+        }
+        return first
+    }
+
+    /// Returns true if the next record may be processed, by the rules of KIP-695. `maxIdle` is in milliseconds.
+    func isReady(now: Int64, maxIdle: Int64?) -> Bool {
+        guard hasRecords else { return false }
+        guard let maxIdle, hasEmptyQueue else { return true }
+        var isReady = true
+        for queue in queues where queue.headTimestamp == nil {
+            guard queue.lag == 0 else {
+                queue.idleDeadline = nil
+                isReady = false
+                continue
+            }
+            let deadline = queue.idleDeadline ?? now.saturatingAdd(maxIdle)
+            queue.idleDeadline = deadline
+            if now < deadline { isReady = false }
+        }
+        return isReady
+    }
+}

@@ -1,0 +1,322 @@
+internal import Model
+package import StreamsState
+
+/// An active task, which runs one sub-topology for one partition number of its input topics.
+///
+/// The task performs no I/O and reads no clock. `now` is always the wall-clock time in milliseconds since the Unix
+/// epoch. After any method throws, the owner must call `close` and must not commit. `StreamsCore.md` describes the
+/// life cycle.
+package final class StreamTask {
+    package let id: StreamTaskID
+    package let subtopology: Subtopology
+    package let state: TaskState
+    /// True if the task has made progress since the last commit.
+    package private(set) var needsCommit = false
+
+    private let context: TaskContext
+    private var graph = NodeGraph()
+    private var group = PartitionGroup()
+    private let maxIdle: Int64?
+    private let quietInputTimeout: Int64?
+    /// The wall-clock time of the last record and the stream time after it.
+    private var lastActivity: (wallClock: Int64, streamTime: Int64) = (0, -1)
+    /// The earliest wall-clock time at which a quiet input advances stream time.
+    private var nextQuietAdvance = Int64.max
+    /// The stream time that the wall clock has reached, or -1.
+    private var quietStreamTime: Int64 = -1
+    /// The input offsets of the commit in progress.
+    private var preparedOffsets: [InputOffset] = []
+
+    /// Creates a task over `state`, which must hold `subtopology.stores`.
+    package init(
+        id: StreamTaskID, subtopology: Subtopology, state: TaskState, options: ProcessingOptions,
+        collector: any RecordCollector
+    ) {
+        self.id = id
+        self.subtopology = subtopology
+        self.state = state
+        context = TaskContext(id: id, options: options, state: state, collector: collector)
+        maxIdle = options.maxTaskIdle.flatMap { $0 < .zero ? nil : $0.inMilliseconds }
+        quietInputTimeout = options.quietInputTimeout.map { max($0.inMilliseconds, 1) }
+    }
+
+    // MARK: Life cycle
+
+    /// Creates the processors. Call this method once, after the stores are restored. `committed` has the group's
+    /// offsets for those of `inputTopics` that have one. A `cacheBudget` of nil disables the record caches.
+    package func start(
+        inputTopics: [String], committed: [InputOffset], cacheBudget: CacheBudget?,
+        global: GlobalStores?, now: Int64
+    ) throws(StreamsError) {
+        context.wallClockTime = now
+        context.stores.record = RecordContext(timestamp: now)
+        for offset in committed {
+            guard let metadata = CommitMetadata(encoded: offset.metadata) else { continue }
+            context.streamTime = max(context.streamTime, metadata.partitionTime)
+            context.processorMetadata.merge(metadata.processorMetadata, uniquingKeysWith: max)
+        }
+        state.activate(changelog: context, cacheBudget: cacheBudget)
+        try graph.build(subtopology, task: context, global: global)
+        for topic in inputTopics {
+            try addInput(topic, committed: committed.first { $0.topic == topic })
+        }
+        recordActivity(now: now)
+    }
+
+    /// Adds an input topic, for example one that now matches a pattern. Returns its index in `inputTopics`.
+    @discardableResult
+    package func addInput(_ topic: String, committed: InputOffset?) throws(StreamsError) -> Int {
+        let queue = RecordQueue(
+            topic: topic, reader: try graph.makeReader(for: topic, in: subtopology, task: context))
+        queue.position = committed?.offset
+        queue.partitionTime =
+            committed.flatMap { CommitMetadata(encoded: $0.metadata) }?.partitionTime ?? -1
+        group.queues.append(queue)
+        return group.queues.count - 1
+    }
+
+    /// Closes the processors, and discards buffered records and uncommitted writes. `state` stays open, so that a
+    /// standby task or a new active task can use it.
+    package func close() throws(StreamsError) {
+        defer {
+            state.abort()
+            state.deactivate()
+            group = PartitionGroup()
+        }
+        try graph.close(task: context)
+    }
+
+    // MARK: Input
+
+    /// The input topics. Other methods identify an input by its index in this list.
+    package var inputTopics: [String] { group.queues.map(\.topic) }
+
+    /// Buffers fetched records, which can be none. `position` is the consumer's next offset, which is past any control
+    /// batches. `lag` is the number of offsets that can be fetched after it, or nil if it is unknown.
+    package func add(
+        _ records: [InputRecord], toInput input: Int, position: Int64, lag: Int64?, now: Int64
+    )
+        throws(StreamsError)
+    {
+        let queue = group.queues[input]
+        let previousOffset = queue.nextOffset
+        context.wallClockTime = now
+        queue.position = position
+        setLag(lag, ofInput: input)
+        if !records.isEmpty {
+            queue.append(records)
+            if queue.headTimestamp == nil {
+                try queue.loadHead(task: context)
+                group.offer(input)
+            }
+            queue.idleDeadline = nil
+        }
+        if queue.nextOffset != previousOffset { needsCommit = true }
+    }
+
+    /// Updates the lag of an input. Use nil while it is unknown, for example while the leader is unreachable.
+    package func setLag(_ lag: Int64?, ofInput input: Int) {
+        group.queues[input].lag = lag.map { max($0, 0) }
+    }
+
+    /// Returns true if fetching for the input must pause, because its buffer is full.
+    package func isFull(input: Int) -> Bool {
+        group.queues[input].count > context.options.bufferedRecordsPerPartition
+            || group.queues[input].byteCount > context.options.bufferedBytesPerPartition
+    }
+
+    // MARK: Processing
+
+    /// Processes up to `limit` records and runs the stream-time punctuations that become due. It stops early if the
+    /// task must wait for an input or if a processor requests a commit. Returns the number of records.
+    package func process(limit: Int, now: Int64) throws(StreamsError) -> Int {
+        context.wallClockTime = now
+        var count = 0
+        while count < limit, group.isReady(now: now, maxIdle: maxIdle) {
+            if group.hasEmptyQueue { context.counters.enforcedProcessing += 1 }
+            guard let (timestamp, input) = group.poll() else { break }
+            needsCommit = true
+            try processHead(of: group.queues[input], timestamp: timestamp)
+            group.offer(input)
+            if context.streamTime >= context.streamTimePunctuations.nextDueTime {
+                try punctuate(context.streamTimePunctuations, at: context.streamTime)
+            }
+            count += 1
+            if context.isCommitRequested { break }
+        }
+        if count > 0 { recordActivity(now: now) }
+        return count
+    }
+
+    private func processHead(of queue: RecordQueue, timestamp: Int64) throws(StreamsError) {
+        let record = queue.head
+        queue.partitionTime = max(queue.partitionTime, timestamp)
+        context.streamTime = max(context.streamTime, timestamp)
+        context.counters.maxLateness = max(
+            context.counters.maxLateness, context.streamTime - timestamp)
+        context.counters.processedRecords += 1
+        context.counters.consumedBytes += record.byteCount
+        context.stores.record = RecordContext(
+            topic: queue.topic, partition: id.partition, offset: record.offset,
+            timestamp: timestamp,
+            headers: record.headers)
+        context.input = record
+        try queue.reader.forward()
+        context.input = nil
+        queue.removeHead()
+        try queue.loadHead(task: context)
+    }
+
+    // MARK: Time
+
+    /// Runs the wall-clock punctuations that are due, and advances stream time if the inputs are quiet.
+    package func advanceWallClock(to now: Int64) throws(StreamsError) {
+        context.wallClockTime = now
+        if now >= context.wallClockPunctuations.nextDueTime {
+            try punctuate(context.wallClockPunctuations, at: now)
+        }
+        guard let quietInputTimeout, now >= nextQuietAdvance else { return }
+        nextQuietAdvance = now.saturatingAdd(min(quietInputTimeout, 1000))
+        guard lastActivity.streamTime >= 0, !group.hasRecords,
+            group.queues.allSatisfy({ $0.lag == 0 })
+        else { return }
+        let time = lastActivity.streamTime.saturatingAdd(
+            now.saturatingSubtract(lastActivity.wallClock))
+        guard time > context.streamTime else { return }
+        (context.streamTime, quietStreamTime, needsCommit) = (time, time, true)
+        for hook in context.quietInputHooks {
+            try run(hook, at: time)
+            // The results of this operator must reach the next one before that closes its windows.
+            try flushCaches()
+        }
+        try punctuate(context.streamTimePunctuations, at: time)
+    }
+
+    /// The wall-clock time at which the owner must call `advanceWallClock` and `process` even if no records arrive,
+    /// or nil if there is none.
+    package var nextDeadline: Int64? {
+        let idle = group.hasRecords ? group.queues.compactMap(\.idleDeadline) : []
+        let deadline = min(
+            context.wallClockPunctuations.nextDueTime, nextQuietAdvance,
+            idle.filter { $0 > context.wallClockTime }.min() ?? .max)
+        return deadline == .max ? nil : deadline
+    }
+
+    private func recordActivity(now: Int64) {
+        lastActivity = (now, context.streamTime)
+        nextQuietAdvance = quietInputTimeout.map(now.saturatingAdd) ?? .max
+    }
+
+    private func punctuate(_ queue: PunctuationQueue, at time: Int64) throws(StreamsError) {
+        try queue.runDue(at: time) { punctuation throws(StreamsError) in
+            guard let callback = punctuation.callback else { return }
+            needsCommit = true
+            context.counters.punctuations += 1
+            try run((punctuation.processor, callback), at: time)
+        }
+    }
+
+    private func run(_ hook: TaskContext.Hook, at time: Int64) throws(StreamsError) {
+        context.stores.record = RecordContext(timestamp: time)
+        do {
+            try hook.run(time)
+        } catch {
+            try context.handle(error, as: .processing, in: hook.processor)
+        }
+    }
+
+    // MARK: Committing
+
+    /// True if a processor has requested a commit.
+    package var isCommitRequested: Bool { context.isCommitRequested }
+
+    /// Flushes the record caches, which can produce records, and returns the input offsets to commit. The owner must
+    /// not process records or advance the wall clock until it has called `completeCommit`. It may add records.
+    package func prepareCommit() throws(StreamsError) -> [InputOffset] {
+        try flushCaches()
+        for hook in context.commitHooks {
+            context.stores.record = RecordContext(timestamp: context.wallClockTime)
+            do {
+                try hook.run(context.wallClockTime)
+            } catch {
+                throw context.failure(.processing, error, in: hook.processor)
+            }
+        }
+        if !context.commitHooks.isEmpty { try flushCaches() }
+        preparedOffsets = group.queues.compactMap { queue in
+            let metadata = CommitMetadata(
+                partitionTime: max(queue.partitionTime, quietStreamTime),
+                processorMetadata: context.processorMetadata)
+            return queue.nextOffset.map {
+                InputOffset(topic: queue.topic, offset: $0, metadata: metadata.encoded)
+            }
+        }
+        (needsCommit, context.isCommitRequested) = (false, false)
+        return preparedOffsets
+    }
+
+    /// Commits the stores, after the broker has committed the offsets or the transaction. For each changelog topic that
+    /// the task has written to, `changelogOffsets` has the offset after the last acknowledged record.
+    package func completeCommit(changelogOffsets: [String: Int64]) throws(StreamsError) {
+        for store in state.stores {
+            guard let topic = store.descriptor.changelogTopic else { continue }
+            let offset =
+                store.descriptor.usesSourceTopic
+                ? preparedOffsets.first { $0.topic == topic }?.offset : changelogOffsets[topic]
+            if let offset { store.setChangelogOffset(offset, partition: id.partition) }
+        }
+        context.stores.record = RecordContext(timestamp: context.wallClockTime)
+        do {
+            try state.commit()
+        } catch {
+            throw context.failure(.state, error, in: nil)
+        }
+    }
+
+    private func flushCaches() throws(StreamsError) {
+        context.stores.record = RecordContext(timestamp: context.wallClockTime)
+        do {
+            try state.flushCaches()
+        } catch {
+            throw context.failure(.processing, error, in: nil)
+        }
+    }
+
+    // MARK: Errors and metrics
+
+    /// Applies the production error handler to a record that the producer could not deliver, and returns if the record
+    /// is skipped. The loss of a changelog or dead-letter record always stops the task.
+    package func handleProductionError(
+        _ cause: any Error, record: FailedRecord, origin: OutputOrigin
+    )
+        throws(StreamsError)
+    {
+        let error = StreamsError(
+            kind: .production, taskID: id, processor: origin.processor, input: origin.input,
+            cause: cause)
+        guard origin.purpose == .sink else { throw error }
+        try context.handle(error, record: record)
+    }
+
+    /// The receiver of a report for each dropped record. It should limit the rate at which it logs them.
+    package var onDrop: ((DroppedRecord) -> Void)? {
+        get { context.onDrop }
+        set { context.onDrop = newValue }
+    }
+
+    /// The largest timestamp that the task has processed, or -1.
+    package var streamTime: Int64 { context.streamTime }
+
+    package var bufferedRecords: Int { group.queues.reduce(0) { $0 + $1.count } }
+
+    package var counters: TaskCounters {
+        var counters = context.counters
+        counters.droppedRecords += context.stores.expiredWrites
+        return counters
+    }
+
+    /// The number of records that each processor and sink has received, in topology order.
+    package var processedRecordsByNode: [(node: String, count: Int)] {
+        graph.nodes.map { ($0.name, $0.processedRecords) }
+    }
+}

@@ -1,0 +1,75 @@
+/// The typed handle of a source or a processor that emits records with keys of type `Key` and values of type `Value`.
+public struct TopologyNode<Key, Value>: Hashable, Sendable {
+    public let name: String
+
+    /// Refers to a node by name. The topology checks the types when the handle is used as a parent.
+    public init(named name: String) { self.name = name }
+}
+
+/// The topics that a source reads.
+public enum SourceTopics: Hashable, Sendable, ExpressibleByArrayLiteral, ExpressibleByStringLiteral
+{
+    case names([String])
+    /// All topics whose whole name matches a regular expression in RE2 syntax.
+    case pattern(String)
+
+    public init(arrayLiteral names: String...) { self = .names(names) }
+    public init(stringLiteral name: String) { self = .names([name]) }
+
+    var names: [String] {
+        if case .names(let names) = self { names } else { [] }
+    }
+
+    var pattern: String? {
+        if case .pattern(let pattern) = self { pattern } else { nil }
+    }
+}
+
+/// The position at which a source starts in a partition that has no committed offset.
+public enum SourceOffsetReset: Hashable, Sendable {
+    case earliest
+    case latest
+    /// The first record that is at most this old (KIP-1106).
+    case byDuration(Duration)
+    /// The application stops with an error.
+    case fail
+}
+
+/// A mistake in the definition of a topology.
+public struct TopologyError: Error, Hashable, Sendable, CustomStringConvertible {
+    public let description: String
+
+    package init(_ description: String) { self.description = description }
+}
+
+/// The description of a node, from which each task creates an instance.
+struct NodeDefinition: Sendable {
+    /// A source in one task, with the factory of a reader for one of its topics.
+    typealias Source = (
+        context: ProcessingContext, makeReader: (_ topic: String) -> any SourceReader
+    )
+    typealias Step = (context: ProcessingContext, node: any AnyProcessorNode)
+
+    enum Role: Sendable {
+        case source(SourceTopics, SourceOffsetReset?, make: @Sendable (TaskContext) -> Source)
+        case processor(make: @Sendable (TaskContext, (any ProcessorWrapper)?) throws -> Step)
+        /// The topic is nil if the sink has a topic extractor.
+        case sink(
+            topic: String?, make: @Sendable (TaskContext, _ topic: String?) -> any AnyProcessorNode)
+    }
+
+    let name: String
+    var role: Role
+    var parents: [String] = []
+    var stores: [String] = []
+    /// The `StreamRecord` type that the node emits, or nil for a sink.
+    var outputType: ObjectIdentifier?
+
+    var sourceTopics: SourceTopics? {
+        if case .source(let topics, _, _) = role { topics } else { nil }
+    }
+
+    var sinkTopic: String? {
+        if case .sink(let topic, _) = role { topic } else { nil }
+    }
+}

@@ -1,0 +1,38 @@
+internal import StreamsState
+
+/// The names under which a topology keeps state: its stores and its repartition topics.
+///
+/// Generated names contain the position of their operator, so adding an operator can rename every later store. The new
+/// store would start empty. The runtime saves this summary and refuses a start that would abandon state.
+package struct StateSummary: Hashable, Sendable {
+    /// One line per item, such as `store counts key-value` or `repartition app-words-repartition`, sorted.
+    package let lines: [String]
+
+    private static let header = "martlet-streams-state 1"
+
+    package init(_ plan: TopologyPlan) {
+        let stores = (plan.merged.stores + (plan.global?.stores ?? [])).map { store in
+            "store \(store.configuration.name) \(store.configuration.kind.name)"
+                + (store.usesSourceTopic ? " from \(store.serdeTopic)" : "")
+        }
+        lines = (stores + plan.merged.repartitionSourceTopics.map { "repartition \($0.name)" })
+            .sorted()
+    }
+
+    /// Parses `text`. Returns nil if it has another format.
+    package init?(text: String) {
+        let all = text.split(separator: "\n").map(String.init)
+        guard all.first == Self.header else { return nil }
+        lines = Array(all.dropFirst())
+    }
+
+    package var text: String { ([Self.header] + lines).joined(separator: "\n") + "\n" }
+
+    /// Returns a diff with `-` and `+` lines if this topology lacks an item of `previous`, and nil otherwise.
+    package func orphanedState(since previous: StateSummary) -> String? {
+        let removed = previous.lines.filter { !lines.contains($0) }
+        guard !removed.isEmpty else { return nil }
+        let added = lines.filter { !previous.lines.contains($0) }
+        return (removed.map { "- " + $0 } + added.map { "+ " + $0 }).joined(separator: "\n")
+    }
+}

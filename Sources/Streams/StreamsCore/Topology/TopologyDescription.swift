@@ -1,0 +1,151 @@
+internal import StreamsState
+
+/// The structure of a topology. It prints in the format of Kafka's `Topology.describe()`.
+public struct TopologyDescription: Hashable, Sendable, CustomStringConvertible {
+    public struct Node: Hashable, Sendable {
+        public enum Kind: Hashable, Sendable {
+            case source(SourceTopics)
+            case processor(stores: [String])
+            /// The topic is nil if the sink chooses one for each record.
+            case sink(topic: String?)
+        }
+
+        public let name: String
+        public let kind: Kind
+        public fileprivate(set) var predecessors: [String] = []
+        public fileprivate(set) var successors: [String] = []
+    }
+
+    /// A sub-topology, or the source and processor of a global store.
+    public struct Group: Hashable, Sendable {
+        public let id: Int
+        public let isGlobal: Bool
+        public let nodes: [Node]
+    }
+
+    public let groups: [Group]
+
+    public var description: String {
+        var text = "Topologies:\n "
+        for group in groups {
+            let suffix = group.isGlobal ? " for global store (will not generate tasks)" : ""
+            text += "  Sub-topology: \(group.id)\(suffix)\n"
+            for node in group.nodes { text += "    \(Self.text(of: node))\n" }
+            if !group.isGlobal { text += "\n" }
+        }
+        return text
+    }
+
+    /// The topology as a Mermaid flowchart, including its topics and stores.
+    public var mermaid: String {
+        var identifiers: [String: String] = [:]
+        var lines = ["flowchart TD"]
+        // Declares a vertex on first use. Names can contain any character, so identifiers are generated.
+        func vertex(_ label: String, _ open: String, _ close: String) -> String {
+            if let known = identifiers[open + label] { return known }
+            let identifier = "n\(identifiers.count)"
+            identifiers[open + label] = identifier
+            let escaped = label.map { $0 == "\"" ? "#quot;" : String($0) }.joined()
+            lines.append("    \(identifier)\(open)\"\(escaped)\"\(close)")
+            return identifier
+        }
+        func node(_ name: String) -> String { vertex(name, "(", ")") }
+        func topic(_ name: String) -> String { vertex(name, "[[", "]]") }
+        for group in groups {
+            lines.append(
+                "    subgraph s\(group.id)[\"Sub-topology \(group.id)\(group.isGlobal ? " (global)" : "")\"]"
+            )
+            for member in group.nodes { _ = node(member.name) }
+            lines.append("    end")
+        }
+        var edges: [String] = []
+        for member in groups.flatMap(\.nodes) {
+            let this = node(member.name)
+            switch member.kind {
+            case .source(let topics):
+                edges += (topics.pattern.map { [$0] } ?? topics.names).map {
+                    "\(topic($0)) --> \(this)"
+                }
+            case .processor(let stores):
+                edges += stores.map { "\(this) -.- \(vertex($0, "[(", ")]"))" }
+            case .sink(let name): edges += name.map { ["\(this) --> \(topic($0))"] } ?? []
+            }
+            edges += member.successors.map { "\(this) --> \(node($0))" }
+        }
+        return (lines + edges.map { "    " + $0 }).joined(separator: "\n") + "\n"
+    }
+
+    private static func text(of node: Node) -> String {
+        func list(_ names: [String]) -> String { names.joined(separator: ", ") }
+        let successors = "\n      --> " + (node.successors.isEmpty ? "none" : list(node.successors))
+        let predecessors = "\n      <-- " + list(node.predecessors)
+        switch node.kind {
+        case .source(let topics):
+            let names = topics.pattern ?? "[\(list(JavaHashOrder.sorted(topics.names)))]"
+            return "Source: \(node.name) (topics: \(names))" + successors
+        case .processor(let stores):
+            return "Processor: \(node.name) (stores: [\(list(stores))])" + successors + predecessors
+        case .sink(let topic):
+            return
+                "Sink: \(node.name) (\(topic.map { "topic: \($0)" } ?? "extractor class: closure"))"
+                + predecessors
+        }
+    }
+}
+
+extension Topology {
+    /// Returns the sub-topologies and their nodes.
+    public func describe() -> TopologyDescription {
+        TopologyDescription(
+            groups: nodeGroups.enumerated().map {
+                TopologyDescription.Group(id: $0, isGlobal: isGlobal($1), nodes: Self.describe($1))
+            })
+    }
+
+    /// Orders nodes as Kafka does: by the number of paths that start at them, then by name. Kafka orders a node's
+    /// neighbours while it is still counting, so the order in which the edges are visited matters.
+    private static func describe(_ definitions: [NodeDefinition]) -> [TopologyDescription.Node] {
+        var nodes: [String: TopologyDescription.Node] = [:]
+        var parents: [String: [String]] = [:]
+        var sizes: [String: Int] = [:]
+        for definition in definitions {
+            let kind: TopologyDescription.Node.Kind =
+                switch definition.role {
+                case .source(let topics, _, _): .source(topics)
+                case .processor: .processor(stores: JavaHashOrder.sorted(definition.stores))
+                case .sink(let topic, _): .sink(topic: topic)
+                }
+            nodes[definition.name] = TopologyDescription.Node(name: definition.name, kind: kind)
+            parents[definition.name] = definition.parents
+        }
+        func precedes(_ a: String, _ b: String) -> Bool { (sizes[b] ?? 1, a) < (sizes[a] ?? 1, b) }
+        func inserting(_ name: String, into names: [String]) -> [String] {
+            var names = names
+            if !names.contains(name) {
+                names.insert(name, at: names.firstIndex { precedes(name, $0) } ?? names.count)
+            }
+            return names
+        }
+        func grow(_ name: String, by amount: Int) {
+            // Parents precede their children, so one backward pass reaches every ancestor along every path.
+            var growth = [name: amount]
+            for definition in definitions.reversed() {
+                guard let amount = growth[definition.name] else { continue }
+                sizes[definition.name, default: 1] &+= amount
+                for parent in nodes[definition.name]?.predecessors ?? [] {
+                    growth[parent, default: 0] &+= amount
+                }
+            }
+        }
+        for name in JavaHashOrder.sorted(definitions.map(\.name)) {
+            for parent in parents[name] ?? [] {
+                let predecessors = inserting(parent, into: nodes[name]?.predecessors ?? [])
+                let successors = inserting(name, into: nodes[parent]?.successors ?? [])
+                nodes[name]?.predecessors = predecessors
+                nodes[parent]?.successors = successors
+                grow(parent, by: sizes[name] ?? 1)
+            }
+        }
+        return definitions.map(\.name).sorted(by: precedes).compactMap { nodes[$0] }
+    }
+}

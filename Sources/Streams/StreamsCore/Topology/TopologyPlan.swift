@@ -1,0 +1,213 @@
+package import StreamsState
+
+/// A topology for one application ID, divided into sub-topologies. All topic names are the real ones.
+package struct TopologyPlan: Sendable {
+    /// The sub-topologies that have tasks, in the order of their IDs. Global stores also use up IDs.
+    package let subtopologies: [Subtopology]
+    /// The nodes of all global stores, or nil if there is none.
+    package let global: Subtopology?
+    /// All of `subtopologies` as one, which the test driver runs in a single task as Kafka's does.
+    package let merged: Subtopology
+
+    package init(_ topology: Topology, applicationID: String) throws(TopologyError) {
+        guard !topology.nodes.isEmpty else {
+            throw TopologyError("The topology is empty. Add at least one source.")
+        }
+        let groups = topology.nodeGroups
+        func make(_ id: Int, _ nodes: [NodeDefinition]) -> Subtopology {
+            Subtopology(id: id, nodes: nodes, topology: topology, applicationID: applicationID)
+        }
+        subtopologies = groups.indices.filter { !topology.isGlobal(groups[$0]) }.map {
+            make($0, groups[$0])
+        }
+        let globalNodes = Array(groups.filter(topology.isGlobal).joined())
+        global = globalNodes.isEmpty ? nil : make(-1, globalNodes)
+        merged = make(
+            0, topology.nodes.filter { node in !globalNodes.contains { $0.name == node.name } })
+        for topic in merged.repartitionSourceTopics + merged.changelogTopics
+        where topic.name.utf8.count > 249 {
+            throw TopologyError(
+                "The internal topic name \(topic.name) has more than 249 characters. Shorten the application ID or "
+                    + "the name of the store or operator.")
+        }
+    }
+
+    package func subtopology(_ id: Int) -> Subtopology? { subtopologies.first { $0.id == id } }
+
+    /// Returns the offset reset policy of an input topic, or nil if the application's default applies.
+    package func offsetReset(for topic: String) throws(TopologyError) -> SourceOffsetReset? {
+        if merged.repartitionSourceTopics.contains(where: { $0.name == topic }) { return .earliest }
+        guard case .source(_, let reset, _) = try merged.source(of: topic)?.role else { return nil }
+        return reset
+    }
+}
+
+/// A topic that belongs to the application.
+package struct InternalTopic: Hashable, Sendable {
+    package let name: String
+    /// Nil if the partition count follows from the topology.
+    package let partitions: Int32?
+    package let configs: [String: String]
+}
+
+/// The nodes that run together in one task, and their topics. Lists of topics are sorted by name.
+package struct Subtopology: Sendable {
+    package let id: Int
+    /// The input topics that are not internal.
+    package let sourceTopics: [String]
+    package let sourcePatterns: [String]
+    package let repartitionSourceTopics: [InternalTopic]
+    package let repartitionSinkTopics: [String]
+    /// The changelogs to create, which excludes source topics that serve as changelogs.
+    package let changelogTopics: [InternalTopic]
+    /// The groups of input topics that must have the same partition count.
+    package let copartitionGroups: [[SourceTopics]]
+    /// The stores, in the order in which their caches are flushed.
+    package let stores: [StoreDescriptor]
+
+    let nodes: [NodeDefinition]
+    let definitions: [String: ErasedStoreDefinition]
+    let wrapper: (any ProcessorWrapper)?
+
+    /// All input topics that are known by name.
+    package var inputTopics: [String] {
+        (sourceTopics + repartitionSourceTopics.map(\.name)).sorted()
+    }
+
+    fileprivate init(id: Int, nodes: [NodeDefinition], topology: Topology, applicationID: String) {
+        func resolve(_ topic: String) -> String {
+            topology.internalTopics[topic] == nil ? topic : "\(applicationID)-\(topic)"
+        }
+        self.id = id
+        self.nodes = nodes.map { $0.renamingTopics(resolve) }
+        definitions = topology.stores
+        wrapper = topology.processorWrapper
+
+        let inputs = Set(nodes.flatMap { $0.sourceTopics?.names ?? [] }).sorted()
+        sourceTopics = inputs.filter { topology.internalTopics[$0] == nil }
+        sourcePatterns = nodes.compactMap { $0.sourceTopics?.pattern }.sorted()
+        repartitionSourceTopics = inputs.compactMap { name in
+            topology.internalTopics[name].map {
+                InternalTopic(
+                    name: resolve(name), partitions: $0.partitions,
+                    configs: Self.repartitionConfigs.merging($0.configs) { $1 })
+            }
+        }
+        repartitionSinkTopics = Set(nodes.compactMap(\.sinkTopic)).filter {
+            topology.internalTopics[$0] != nil
+        }
+        .map(resolve).sorted()
+
+        var seen: Set<String> = []
+        stores = nodes.flatMap { JavaHashOrder.sorted($0.stores) }.filter {
+            seen.insert($0).inserted
+        }
+        .compactMap { name in
+            topology.stores[name].map {
+                StoreDescriptor(
+                    $0.configuration, applicationID: applicationID,
+                    sourceTopic: topology.sourceChangelogs[name].map(resolve))
+            }
+        }
+        changelogTopics = stores.filter { !$0.usesSourceTopic }.compactMap { store in
+            store.changelogTopic.map {
+                InternalTopic(
+                    name: $0, partitions: nil, configs: store.configuration.changelogConfigs)
+            }
+        }.sorted { $0.name < $1.name }
+        copartitionGroups = Self.copartitionGroups(topology.copartitionedSources, in: self.nodes)
+    }
+
+    /// Returns the source that reads `topic`. A name takes precedence over a pattern.
+    func source(of topic: String) throws(TopologyError) -> NodeDefinition? {
+        if let node = nodes.first(where: { $0.sourceTopics?.names.contains(topic) == true }) {
+            return node
+        }
+        for node in nodes where try node.sourceTopics?.contains(topic) == true { return node }
+        return nil
+    }
+
+    /// Returns true if a source reads `topic`, by name or by pattern.
+    package func reads(_ topic: String) throws(TopologyError) -> Bool {
+        try source(of: topic) != nil
+    }
+
+    private static let repartitionConfigs = [
+        "cleanup.policy": "delete", "message.timestamp.type": "CreateTime", "retention.ms": "-1",
+        "segment.bytes": "52428800",
+    ]
+
+    /// Merges the groups that share a source. Each element of a result is one topic or one pattern.
+    private static func copartitionGroups(_ declared: [[String]], in nodes: [NodeDefinition])
+        -> [[SourceTopics]]
+    {
+        var groups: [Set<String>] = []
+        for sources in declared {
+            let overlapping = groups.filter { !$0.isDisjoint(with: sources) }
+            groups.removeAll(where: overlapping.contains)
+            groups.append(overlapping.reduce(Set(sources)) { $0.union($1) })
+        }
+        return groups.map { group in
+            let topics = nodes.filter { group.contains($0.name) }.compactMap(\.sourceTopics)
+            return topics.flatMap(\.names).sorted().map { SourceTopics.names([$0]) }
+                + topics.filter { $0.pattern != nil }
+        }.filter { !$0.isEmpty }
+    }
+}
+
+extension NodeDefinition {
+    fileprivate func renamingTopics(_ rename: (String) -> String) -> NodeDefinition {
+        var node = self
+        switch role {
+        case .source(.names(let names), let reset, let make):
+            node.role = .source(.names(names.map(rename)), reset, make: make)
+        case .sink(let topic, let make): node.role = .sink(topic: topic.map(rename), make: make)
+        case .source(.pattern, _, _), .processor: break
+        }
+        return node
+    }
+}
+
+extension Topology {
+    /// The connected components of the graph, in the order of their first nodes. A shared store connects processors.
+    var nodeGroups: [[NodeDefinition]] {
+        var roots = Array(nodes.indices)
+        func root(_ index: Int) -> Int {
+            var index = index
+            while roots[index] != index { index = roots[index] }
+            return index
+        }
+        var nodeIndexes: [String: Int] = [:]
+        var storeUsers: [String: Int] = [:]
+        for (index, node) in nodes.enumerated() {
+            for other in node.parents.compactMap({ nodeIndexes[$0] })
+                + node.stores.compactMap({ storeUsers[$0] })
+            {
+                let (a, b) = (root(index), root(other))
+                roots[max(a, b)] = min(a, b)
+            }
+            nodeIndexes[node.name] = index
+            for store in node.stores { storeUsers[store] = index }
+        }
+        return Dictionary(grouping: nodes.indices, by: root).sorted { $0.key < $1.key }
+            .map { $0.value.map { nodes[$0] } }
+    }
+
+    func isGlobal(_ group: [NodeDefinition]) -> Bool {
+        group.contains { globalSources.values.contains($0.name) }
+    }
+}
+
+/// The iteration order of a `java.util.HashSet` of strings. Kafka's topology description and its order of cache flushes
+/// both depend on it.
+enum JavaHashOrder {
+    static func sorted(_ names: [String]) -> [String] {
+        var capacity = 16
+        while names.count * 4 > capacity * 3 { capacity *= 2 }
+        func bucket(_ name: String) -> Int {
+            let hash = name.utf16.reduce(UInt32(0)) { $0 &* 31 &+ UInt32($1) }
+            return Int(hash ^ hash >> 16) & (capacity - 1)
+        }
+        return names.enumerated().map { (bucket($1), $0, $1) }.sorted { $0 < $1 }.map(\.2)
+    }
+}

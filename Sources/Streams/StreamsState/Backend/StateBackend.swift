@@ -1,0 +1,90 @@
+/// An ordered byte store with atomic writes, which holds the committed state of one task.
+///
+/// A backend never sees uncommitted data: `TaskState` buffers all writes and passes them to `write` in one batch,
+/// together with the changelog offsets. Keys are ordered as unsigned bytes. One thread at a time uses a backend.
+package protocol StateBackend: AnyObject {
+    /// Returns the identifier of the keyspace `name`, and creates the keyspace if it does not exist.
+    func openKeyspace(named name: String) throws(StateStoreError) -> Int
+
+    func value(for key: [UInt8], in keyspace: Int) throws(StateStoreError) -> [UInt8]?
+
+    /// Returns the first `limit` entries of `range`, in ascending or descending key order. A shorter result means that
+    /// the range has no further entries.
+    func scan(_ range: ByteRange, in keyspace: Int, reversed: Bool, limit: Int)
+        throws(StateStoreError) -> [(key: [UInt8], value: [UInt8])]
+
+    /// Applies `mutations` in order. After a crash, the backend must contain a prefix of the batches, each one whole.
+    /// It may lose the newest batches, because the changelog has their contents.
+    func write(_ mutations: [StateMutation]) throws(StateStoreError)
+
+    /// Makes all batches durable and releases the backend's resources.
+    func close() throws(StateStoreError)
+}
+
+/// One change in a batch of writes.
+package enum StateMutation: Hashable, Sendable {
+    case put(keyspace: Int, key: [UInt8], value: [UInt8])
+    case delete(keyspace: Int, key: [UInt8])
+    case deleteRange(keyspace: Int, range: ByteRange)
+}
+
+/// A half-open range of keys.
+package struct ByteRange: Hashable, Sendable {
+    /// The first key of the range.
+    package var lower: [UInt8]
+    /// The first key after the range, or nil if the range has no upper bound.
+    package var upper: [UInt8]?
+
+    package init(lower: [UInt8] = [], upper: [UInt8]? = nil) {
+        self.lower = lower
+        self.upper = upper
+    }
+
+    /// Creates the range of all keys that start with `prefix`.
+    package init(prefix: [UInt8]) {
+        lower = prefix
+        upper = prefix.lastIndex { $0 != 0xFF }.map { prefix[..<$0] + [prefix[$0] + 1] }
+    }
+
+    package var isEmpty: Bool { upper.map { compareBytes(lower, $0) >= 0 } ?? false }
+
+    /// Removes the keys up to and including `key`, in the direction of a scan.
+    mutating func advance(past key: [UInt8], reversed: Bool) {
+        if reversed { upper = key } else { lower = key + [0] }
+    }
+}
+
+/// Compares unsigned bytes from `start` on. The result is negative, zero or positive.
+func compareBytes(_ a: [UInt8], _ b: [UInt8], from start: Int = 0) -> Int {
+    let end = min(a.count, b.count)
+    var index = start
+    while index < end {
+        if a[index] != b[index] { return Int(a[index]) - Int(b[index]) }
+        index += 1
+    }
+    return a.count - b.count
+}
+
+/// A failure of a state store. It stops the task, and no error handler can skip it.
+public struct StateStoreError: Error, Hashable, Sendable, CustomStringConvertible {
+    public enum Kind: Hashable, Sendable {
+        /// The local state is unreadable. It must be deleted and restored from the changelog.
+        case corrupt
+        /// Another process uses the state directory.
+        case locked
+        /// The disk is full, or another I/O operation failed.
+        case io
+        /// The store was used after its task was closed or moved to another instance.
+        case closed
+        /// The caller wrote to a read-only store, or used a store in another unsupported way.
+        case unsupported
+    }
+
+    public let kind: Kind
+    public let description: String
+
+    public init(_ kind: Kind, _ description: String) {
+        self.kind = kind
+        self.description = description
+    }
+}

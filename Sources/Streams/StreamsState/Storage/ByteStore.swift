@@ -1,0 +1,259 @@
+internal import Serialization
+
+/// The untyped part of one store in one task. A write passes through the record cache, then goes to the uncommitted
+/// writes and the changelog.
+package final class ByteStore {
+    /// A write that has left the cache. `key` is the local key.
+    struct Update {
+        let key: [UInt8]
+        let new: StoredValue?
+        let old: StoredValue?
+    }
+
+    package let descriptor: StoreDescriptor
+    let context: StoreContext
+    let keyspace: Keyspace
+    let segments: Segments
+    var metadata: StoreMetadata
+    private(set) var committedMetadata: StoreMetadata
+    private(set) var cache: RecordCache?
+    var flushListener: (needsOldValues: Bool, receive: (Update) throws -> Void)?
+    var isClosed = false
+    private let kind: StoreConfiguration.Kind
+    private let storesHeaders: Bool
+    /// The topic to which the store writes its changes.
+    private let loggedTopic: String?
+
+    init(
+        _ descriptor: StoreDescriptor, keyspace: Keyspace, metadata: StoreMetadata,
+        context: StoreContext
+    ) {
+        self.descriptor = descriptor
+        self.keyspace = keyspace
+        self.metadata = metadata
+        self.context = context
+        committedMetadata = metadata
+        kind = descriptor.configuration.kind
+        storesHeaders = descriptor.configuration.storesHeaders
+        segments = Segments(retention: kind.retention ?? .max)
+        loggedTopic = descriptor.usesSourceTopic ? nil : descriptor.changelogTopic
+    }
+
+    package var name: String { descriptor.configuration.name }
+
+    /// Returns the offset at which restoration continues, or nil if it starts at the beginning of the changelog.
+    package func changelogOffset(partition: Int32) -> Int64? { metadata.offsets[partition] }
+
+    /// Records that the store contains all changelog records below `offset`. The next commit makes this durable.
+    package func setChangelogOffset(_ offset: Int64, partition: Int32) {
+        metadata.offsets[partition] = offset
+    }
+
+    // MARK: Reading
+
+    func value(for key: [UInt8], committedOnly: Bool) throws(StateStoreError) -> StoredValue? {
+        try checkOpen()
+        if !committedOnly, let entry = cache?.entries.value(for: key) { return entry.value }
+        return try keyspace.value(for: key, committedOnly: committedOnly)
+    }
+
+    func page(of range: ByteRange, reversed: Bool, limit: Int, committedOnly: Bool)
+        throws(StateStoreError) -> ScanPage
+    {
+        try checkOpen()
+        var page = try keyspace.page(
+            of: range, reversed: reversed, limit: limit, committedOnly: committedOnly)
+        if !committedOnly, let cache {
+            let cached = cache.entries.entries(in: range, reversed: reversed, limit: limit)
+            page.overlay(cached.map { ($0.key, $0.value.value) }, reversed: reversed, limit: limit)
+        }
+        return page
+    }
+
+    func observedTime(committedOnly: Bool) -> Int64 {
+        committedOnly ? committedMetadata.observedTime : metadata.observedTime
+    }
+
+    func checkOpen() throws(StateStoreError) {
+        guard isClosed else { return }
+        throw StateStoreError(
+            .closed,
+            "Store \(name) is closed, because its task stopped or moved to another instance. Look up the store again."
+        )
+    }
+
+    // MARK: Writing
+
+    /// Returns the value to store. A timestamp or headers that are nil default to those of the current record.
+    func storedValue(_ bytes: [UInt8], timestamp: Int64?, headers: [RecordHeader]?) -> StoredValue {
+        StoredValue(
+            bytes: bytes, timestamp: timestamp ?? context.record.timestamp,
+            headers: storesHeaders ? headers ?? context.record.headers : [])
+    }
+
+    /// Writes a value, or a deletion for nil, under a local key.
+    func set(_ value: StoredValue?, for key: [UInt8]) throws {
+        guard let cache else { return try writeThrough(value, for: key) }
+        cache.set(value, for: key, context: context.record)
+        if cache.isOverBudget { try flushCache() }
+    }
+
+    /// Writes a window or a session. As in Kafka, an expired entry is logged but can never be read.
+    func set(_ value: StoredValue?, for key: SegmentedKey) throws {
+        metadata.observedTime = max(metadata.observedTime, key.time)
+        if key.time < segments.firstLiveTime(observedTime: metadata.observedTime) {
+            context.expiredWrites += 1
+        }
+        let localKey = key.encoded(in: segments)
+        if cache != nil { return try set(value, for: localKey) }
+        keyspace.set(value, for: localKey)
+        if loggedTopic != nil { try log(key.changelogKey(isSession: isSession), value) }
+    }
+
+    /// Writes a version and logs it. Returns false if it is older than the history retention period.
+    func setVersion(_ value: StoredValue, for key: [UInt8]) throws -> Bool {
+        let isStored = storeVersion(value, for: key)
+        if !isStored { context.expiredWrites += 1 }
+        try log(key, value)
+        return isStored
+    }
+
+    func enableCache(budget: CacheBudget?) {
+        cache = descriptor.configuration.usesCache ? budget.map(RecordCache.init) : nil
+    }
+
+    /// Writes the cached entries to the store and the changelog, and passes them to the flush listener.
+    func flushCache() throws {
+        guard let cache else { return }
+        let current = context.record
+        defer { context.record = current }
+        try cache.flush { key, value, recordContext in
+            context.record = recordContext
+            guard let flushListener else { return try writeThrough(value, for: key) }
+            let needsOld = value == nil || flushListener.needsOldValues
+            let old = needsOld ? try keyspace.value(for: key) : nil
+            // An entry that was created and deleted within the cache never existed for downstream processors.
+            if value == nil, old == nil { return }
+            try writeThrough(value, for: key)
+            try flushListener.receive(
+                Update(key: key, new: value, old: flushListener.needsOldValues ? old : nil))
+        }
+    }
+
+    private var isSession: Bool {
+        if case .session = kind { true } else { false }
+    }
+
+    private func writeThrough(_ value: StoredValue?, for key: [UInt8]) throws {
+        keyspace.set(value, for: key)
+        guard loggedTopic != nil else { return }
+        if case .keyValue = kind { return try log(key, value) }
+        guard let decoded = SegmentedKey.decode(key) else { throw keyspace.corruption }
+        try log(decoded.changelogKey(isSession: isSession), value)
+    }
+
+    private func log(_ key: [UInt8], _ value: StoredValue?) throws {
+        guard let loggedTopic, let changelog = context.changelog else { return }
+        let record = ChangelogRecord(
+            key: key, value: value?.isTombstone == true ? nil : value?.bytes,
+            timestamp: value?.timestamp ?? context.record.timestamp,
+            headers: value?.headers ?? (storesHeaders ? context.record.headers : []))
+        try changelog.write(record, to: loggedTopic)
+    }
+
+    private func storeVersion(_ value: StoredValue, for key: [UInt8]) -> Bool {
+        guard value.timestamp >= metadata.observedTime.saturatingSubtract(segments.retention) else {
+            return false
+        }
+        metadata.observedTime = max(metadata.observedTime, value.timestamp)
+        keyspace.set(value, for: VersionKey.version(key, at: value.timestamp))
+        keyspace.set(
+            StoredValue(bytes: [], timestamp: value.timestamp, isTombstone: value.isTombstone),
+            for: VersionKey.index(key, at: value.timestamp))
+        return true
+    }
+
+    // MARK: Restoring
+
+    /// Applies a changelog record without logging it. The write is uncommitted, like any other.
+    package func restore(_ record: ChangelogRecord) throws(StateStoreError) {
+        try checkOpen()
+        let value = StoredValue(
+            bytes: record.value ?? [], timestamp: record.timestamp,
+            headers: storesHeaders ? record.headers : [], isTombstone: record.value == nil)
+        switch kind {
+        case .keyValue:
+            keyspace.set(value.isTombstone ? nil : value, for: record.key)
+        case .versioned:
+            _ = storeVersion(value, for: record.key)
+        case .window, .session:
+            guard var key = SegmentedKey.decode(changelogKey: record.key, isSession: isSession)
+            else {
+                throw StateStoreError(
+                    .unsupported,
+                    "A key in \(descriptor.serdeTopic) is too short for the \(kind.name) store \(name). The topic "
+                        + "belongs to another kind of store. Rename the store or reset the application."
+                )
+            }
+            if case .window(_, _, let retainsDuplicates) = kind {
+                if !retainsDuplicates { key.suffix = 0 }
+                metadata.sequence = Int32(truncatingIfNeeded: key.suffix)
+            }
+            metadata.observedTime = max(metadata.observedTime, key.time)
+            guard key.time >= segments.firstLiveTime(observedTime: metadata.observedTime) else {
+                return
+            }
+            keyspace.set(value.isTombstone ? nil : value, for: key.encoded(in: segments))
+        }
+    }
+
+    // MARK: Committing
+
+    /// Appends the uncommitted writes and the deletion of expired entries.
+    func appendCommit(to batch: inout [StateMutation]) throws(StateStoreError) {
+        if case .versioned = kind { try removeExpiredVersions() }
+        keyspace.appendUncommittedWrites(to: &batch)
+        switch kind {
+        case .keyValue, .versioned: break
+        case .window, .session:
+            let first = segments.segment(
+                of: segments.firstLiveTime(observedTime: metadata.observedTime))
+            let previous = segments.firstLiveTime(observedTime: committedMetadata.observedTime)
+            guard first > segments.segment(of: previous) else { return }
+            let expired = ByteRange(upper: SegmentedKey.prefix(segment: first, key: nil))
+            batch.append(.deleteRange(keyspace: keyspace.identifier, range: expired))
+        }
+    }
+
+    /// Removes every version that was replaced before the history retention period, and every tombstone that is older
+    /// than the period.
+    private func removeExpiredVersions() throws(StateStoreError) {
+        guard metadata.observedTime > committedMetadata.observedTime else { return }
+        let cutoff = metadata.observedTime.saturatingSubtract(segments.retention)
+        let previous = committedMetadata.observedTime.saturatingSubtract(segments.retention)
+        let due = ByteRange(
+            lower: VersionKey.index([], at: previous), upper: VersionKey.index([], at: cutoff))
+        try keyspace.forEach(in: due) { (indexKey, entry) throws(StateStoreError) in
+            let key = Array(indexKey.dropFirst(VersionKey.indexPrefixLength))
+            let version = VersionKey.version(key, at: entry.timestamp)
+            let older = ByteRange(lower: VersionKey.prefix(key), upper: version)
+            // Index entries are visited in time order, so at most one older version remains.
+            try keyspace.forEach(in: older) { (key, _) throws(StateStoreError) in
+                keyspace.set(nil, for: key)
+            }
+            if entry.isTombstone { keyspace.set(nil, for: version) }
+            keyspace.set(nil, for: indexKey)
+        }
+    }
+
+    func didCommit() {
+        keyspace.discardUncommittedWrites()
+        committedMetadata = metadata
+    }
+
+    func abort() {
+        cache?.removeAll()
+        keyspace.discardUncommittedWrites()
+        metadata = committedMetadata
+    }
+}

@@ -1,0 +1,91 @@
+/// One keyspace of a backend, together with the writes that are not yet committed.
+final class Keyspace {
+    let backend: any StateBackend
+    let identifier: Int
+    private let name: String
+    /// The uncommitted writes. Nil is a deletion.
+    private let pending = OrderedByteMap<StoredValue?>()
+    private(set) var uncommittedBytes = 0
+
+    /// The estimated memory of an entry beyond its bytes: the slots in a node and two array headers.
+    static var entryOverhead: Int { 144 }
+
+    init(named name: String, in backend: any StateBackend) throws(StateStoreError) {
+        self.name = name
+        self.backend = backend
+        identifier = try backend.openKeyspace(named: name)
+    }
+
+    func value(for key: [UInt8], committedOnly: Bool = false) throws(StateStoreError)
+        -> StoredValue?
+    {
+        if !committedOnly, let write = pending.value(for: key) { return write }
+        guard let encoded = try backend.value(for: key, in: identifier) else { return nil }
+        return try decode(encoded)
+    }
+
+    func set(_ value: StoredValue?, for key: [UInt8]) {
+        uncommittedBytes += value?.byteCount ?? 0
+        if let previous = pending.set(value, for: key) {
+            uncommittedBytes -= previous?.byteCount ?? 0
+        } else {
+            uncommittedBytes += key.count + Self.entryOverhead
+        }
+    }
+
+    func page(of range: ByteRange, reversed: Bool, limit: Int, committedOnly: Bool = false)
+        throws(StateStoreError) -> ScanPage
+    {
+        if range.isEmpty { return ScanPage(entries: []) }
+        let committed = try backend.scan(range, in: identifier, reversed: reversed, limit: limit)
+        var page = ScanPage(
+            entries: [], lastKey: committed.count < limit ? nil : committed.last?.key)
+        page.entries.reserveCapacity(committed.count)
+        for entry in committed { page.entries.append((entry.key, try decode(entry.value))) }
+        if !committedOnly {
+            let writes = pending.entries(in: range, reversed: reversed, limit: limit)
+            page.overlay(writes, reversed: reversed, limit: limit)
+        }
+        return page
+    }
+
+    /// Calls `body` with each entry of `range` in ascending order. `body` may write to the keyspace.
+    func forEach(
+        in range: ByteRange, _ body: ([UInt8], StoredValue) throws(StateStoreError) -> Void
+    ) throws(StateStoreError) {
+        var range = range
+        while true {
+            let page = try page(of: range, reversed: false, limit: 256)
+            for entry in page.entries { try body(entry.key, entry.value) }
+            guard let lastKey = page.lastKey else { return }
+            range.advance(past: lastKey, reversed: false)
+        }
+    }
+
+    func appendUncommittedWrites(to batch: inout [StateMutation]) {
+        for (key, value) in pending.entries() {
+            if let value {
+                batch.append(.put(keyspace: identifier, key: key, value: value.encoded))
+            } else {
+                batch.append(.delete(keyspace: identifier, key: key))
+            }
+        }
+    }
+
+    func discardUncommittedWrites() {
+        pending.removeAll()
+        uncommittedBytes = 0
+    }
+
+    var corruption: StateStoreError {
+        StateStoreError(
+            .corrupt,
+            "The local state of store \(name) is corrupt. Delete the task's state directory to restore it from "
+                + "the changelog.")
+    }
+
+    private func decode(_ encoded: consuming [UInt8]) throws(StateStoreError) -> StoredValue {
+        guard let value = StoredValue.decode(encoded) else { throw corruption }
+        return value
+    }
+}

@@ -1,0 +1,62 @@
+package import Serialization
+
+/// The position, timestamp and headers of the record that a task is processing (Kafka's `ProcessorRecordContext`).
+package struct RecordContext: Sendable {
+    /// The input topic, or nil during a punctuation.
+    package var topic: String?
+    package var partition: Int32
+    package var offset: Int64
+    package var timestamp: Int64
+    package var headers: [RecordHeader]
+
+    package init(
+        topic: String? = nil, partition: Int32 = -1, offset: Int64 = -1, timestamp: Int64,
+        headers: [RecordHeader] = []
+    ) {
+        self.topic = topic
+        self.partition = partition
+        self.offset = offset
+        self.timestamp = timestamp
+        self.headers = headers
+    }
+}
+
+/// A record of a changelog topic, in Kafka's layout for the kind of store.
+package struct ChangelogRecord: Hashable, Sendable {
+    package var key: [UInt8]
+    package var value: [UInt8]?
+    package var timestamp: Int64
+    package var headers: [RecordHeader]
+
+    package init(key: [UInt8], value: [UInt8]?, timestamp: Int64, headers: [RecordHeader] = []) {
+        self.key = key
+        self.value = value
+        self.timestamp = timestamp
+        self.headers = headers
+    }
+}
+
+/// The destination of the changelog records of an active task.
+package protocol ChangelogWriter: AnyObject {
+    func write(_ record: ChangelogRecord, to topic: String) throws
+}
+
+/// The state that a task shares with its stores.
+package final class StoreContext {
+    package var record = RecordContext(timestamp: 0)
+    /// Nil while the task is restoring or is a standby.
+    package var changelog: (any ChangelogWriter)?
+    /// The number of writes that were older than the retention period of their store.
+    package internal(set) var expiredWrites = 0
+
+    init() {}
+}
+
+/// The memory limit that all record caches of one thread share (`statestore.cache.max.bytes`).
+package final class CacheBudget {
+    /// The limit in bytes. At zero, every write is flushed immediately.
+    package var limit: Int
+    package internal(set) var usedBytes = 0
+
+    package init(limit: Int) { self.limit = limit }
+}

@@ -1,0 +1,102 @@
+internal import Serialization
+
+/// A serialized value with the timestamp and headers of its changelog record.
+///
+/// A backend stores `value ‖ [headers ‖ length of value] ‖ timestamp ‖ flags`. The trailer comes last so that decoding
+/// only truncates the array.
+struct StoredValue {
+    var bytes: [UInt8]
+    var timestamp: Int64
+    var headers: [RecordHeader] = []
+    /// True for a deletion that a versioned store keeps as a version.
+    var isTombstone = false
+
+    private static var headersFlag: UInt8 { 1 }
+    private static var tombstoneFlag: UInt8 { 2 }
+
+    var byteCount: Int {
+        headers.reduce(bytes.count) { $0 + $1.key.utf8.count + ($1.value?.count ?? 0) }
+    }
+
+    var encoded: [UInt8] {
+        var result: [UInt8] = []
+        result.reserveCapacity(bytes.count + 9)
+        result.append(contentsOf: bytes)
+        for header in headers {
+            result.append(sized: Array(header.key.utf8))
+            result.append(sized: header.value)
+        }
+        if !headers.isEmpty { result.append(int32: Int32(clamping: bytes.count)) }
+        result.append(int64: timestamp)
+        result.append(
+            (headers.isEmpty ? 0 : Self.headersFlag) | (isTombstone ? Self.tombstoneFlag : 0))
+        return result
+    }
+
+    /// Returns nil if `encoded` is malformed.
+    static func decode(_ stored: consuming [UInt8]) -> StoredValue? {
+        var encoded = stored
+        var end = encoded.count - 9
+        guard end >= 0, let flags = encoded.last, flags <= headersFlag | tombstoneFlag else {
+            return nil
+        }
+        let timestamp = encoded.int64(at: end)
+        var headers: [RecordHeader] = []
+        if flags & headersFlag != 0 {
+            guard end >= 4 else { return nil }
+            let headersEnd = end - 4
+            end = Int(encoded.int32(at: headersEnd))
+            guard (0...headersEnd).contains(end) else { return nil }
+            var reader = FieldReader(encoded, position: end)
+            while reader.position < headersEnd {
+                guard case let key?? = reader.sized(), let value = reader.sized() else {
+                    return nil
+                }
+                headers.append(
+                    RecordHeader(key: String(decoding: key, as: UTF8.self), value: value))
+            }
+        }
+        encoded.removeLast(encoded.count - end)
+        return StoredValue(
+            bytes: encoded, timestamp: timestamp, headers: headers,
+            isTombstone: flags & tombstoneFlag != 0)
+    }
+}
+
+/// A bounded part of a range scan.
+struct ScanPage {
+    var entries: [(key: [UInt8], value: StoredValue)]
+    /// The last key that the page covers, or nil if the page reaches the end of the range.
+    var lastKey: [UInt8]?
+
+    /// Applies newer writes, in which nil is a deletion. `writes` are the first `limit` writes of the same range.
+    mutating func overlay(
+        _ writes: [(key: [UInt8], value: StoredValue?)], reversed: Bool, limit: Int
+    ) {
+        guard let lastWrite = writes.last else { return }
+        func order(_ a: [UInt8], _ b: [UInt8]) -> Int {
+            reversed ? compareBytes(b, a) : compareBytes(a, b)
+        }
+        // Beyond the end of either input, the other one alone would be incomplete.
+        if writes.count == limit, lastKey.map({ order(lastWrite.key, $0) < 0 }) ?? true {
+            lastKey = lastWrite.key
+        }
+        var merged: [(key: [UInt8], value: StoredValue)] = []
+        merged.reserveCapacity(entries.count + writes.count)
+        var next = 0
+        for write in writes {
+            while next < entries.count {
+                let position = order(entries[next].key, write.key)
+                if position > 0 { break }
+                if position < 0 { merged.append(entries[next]) }
+                next += 1
+            }
+            if let value = write.value { merged.append((write.key, value)) }
+        }
+        merged.append(contentsOf: entries[next...])
+        if let lastKey {
+            while let last = merged.last, order(last.key, lastKey) > 0 { merged.removeLast() }
+        }
+        entries = merged
+    }
+}

@@ -1,0 +1,136 @@
+/// The stores of one task, which commit and abort together (Kafka's `ProcessorStateManager`).
+///
+/// Writes stay in memory until `commit` passes them to the backend in one atomic batch, together with the changelog
+/// offsets. A backend therefore always holds the state at those offsets, and a crash never requires a full restore.
+package final class TaskState {
+    /// The stores in topology order.
+    package let stores: [ByteStore]
+    package let context: StoreContext
+    private let groups: [BackendGroup]
+
+    /// The stores that share a backend.
+    private struct BackendGroup {
+        let backend: any StateBackend
+        let metadataKeyspace: Int
+        var stores: [ByteStore] = []
+
+        init(_ backend: any StateBackend) throws(StateStoreError) {
+            self.backend = backend
+            // A store's name cannot contain a colon.
+            metadataKeyspace = try backend.openKeyspace(named: ":metadata")
+        }
+
+        mutating func open(_ descriptor: StoreDescriptor, context: StoreContext)
+            throws(StateStoreError) -> ByteStore
+        {
+            let name = descriptor.configuration.name
+            let keyspace = try Keyspace(named: name, in: backend)
+            var metadata = StoreMetadata()
+            if let bytes = try backend.value(for: Array(name.utf8), in: metadataKeyspace) {
+                guard let decoded = StoreMetadata.decode(bytes) else { throw keyspace.corruption }
+                metadata = decoded
+            }
+            let store = ByteStore(
+                descriptor, keyspace: keyspace, metadata: metadata, context: context)
+            stores.append(store)
+            return store
+        }
+    }
+
+    /// Opens the stores. The persistent ones use `persistentBackend`, or memory if it is nil. `close` closes the
+    /// backend. If this initializer throws, the caller must close it.
+    package init(stores descriptors: [StoreDescriptor], persistentBackend: (any StateBackend)?)
+        throws(StateStoreError)
+    {
+        let context = StoreContext()
+        var groups = [try BackendGroup(InMemoryBackend())]
+        // The backend that can fail commits first.
+        if let persistentBackend { groups.insert(try BackendGroup(persistentBackend), at: 0) }
+        var stores: [ByteStore] = []
+        for descriptor in descriptors {
+            let index = descriptor.configuration.isPersistent ? 0 : groups.count - 1
+            stores.append(try groups[index].open(descriptor, context: context))
+        }
+        self.context = context
+        self.groups = groups
+        self.stores = stores
+    }
+
+    package func store(named name: String) -> ByteStore? { stores.first { $0.name == name } }
+
+    /// The estimated memory of the uncommitted writes, excluding the record caches. The owner must limit it by
+    /// committing early.
+    package var uncommittedBytes: Int { stores.reduce(0) { $0 + $1.keyspace.uncommittedBytes } }
+
+    /// Connects the stores to an active task.
+    package func activate(changelog: (any ChangelogWriter)?, cacheBudget: CacheBudget?) {
+        context.changelog = changelog
+        for store in stores { store.enableCache(budget: cacheBudget) }
+    }
+
+    /// Disconnects the stores from their active task, and discards the contents of the caches.
+    package func deactivate() {
+        activate(changelog: nil, cacheBudget: nil)
+        for store in stores { store.flushListener = nil }
+    }
+
+    /// Flushes the record caches in topology order. Processors that receive flushed entries can write to a store
+    /// that was already flushed, so this method repeats until all caches are empty.
+    package func flushCaches() throws {
+        let passLimit = 100
+        for _ in 0..<passLimit {
+            for store in stores { try store.flushCache() }
+            if stores.allSatisfy({ $0.cache?.entries.isEmpty ?? true }) { return }
+        }
+        throw StateStoreError(
+            .unsupported,
+            "The record caches are not empty after \(passLimit) flushes, because a processor writes to a cached "
+                + "store whenever that store is flushed. Disable caching for the store.")
+    }
+
+    /// Commits all writes that have left the caches, and the changelog offsets. If this method throws, the owner must
+    /// close the task.
+    package func commit() throws(StateStoreError) {
+        for group in groups {
+            var batch: [StateMutation] = []
+            for store in group.stores {
+                try store.checkOpen()
+                try store.appendCommit(to: &batch)
+                guard store.metadata != store.committedMetadata else { continue }
+                batch.append(
+                    .put(
+                        keyspace: group.metadataKeyspace, key: Array(store.name.utf8),
+                        value: store.metadata.encoded))
+            }
+            if !batch.isEmpty { try group.backend.write(batch) }
+            for store in group.stores { store.didCommit() }
+        }
+    }
+
+    /// Returns to the state of the last commit.
+    package func abort() {
+        for store in stores { store.abort() }
+    }
+
+    /// Deletes all entries and offsets, for example after a changelog offset was out of range.
+    package func wipe() throws(StateStoreError) {
+        abort()
+        for group in groups {
+            let keyspaces = group.stores.map(\.keyspace.identifier) + [group.metadataKeyspace]
+            try group.backend.write(
+                keyspaces.map { .deleteRange(keyspace: $0, range: ByteRange()) })
+            for store in group.stores {
+                store.metadata = StoreMetadata()
+                store.didCommit()
+            }
+        }
+    }
+
+    /// Discards the uncommitted writes and closes the backends.
+    package func close() throws(StateStoreError) {
+        abort()
+        deactivate()
+        for store in stores { store.isClosed = true }
+        for group in groups { try group.backend.close() }
+    }
+}

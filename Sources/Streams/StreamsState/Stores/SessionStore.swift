@@ -1,0 +1,86 @@
+public import Serialization
+
+/// A store that maps a key and a session to a value.
+///
+/// A session expires when its end is at least the retention period before the latest end that was written. Range
+/// queries return the sessions of one key in the order of their ends. Times are in milliseconds since the Unix epoch.
+/// All methods throw ``StateStoreError`` or the error of a serde.
+public final class SessionStore<Key, Value> {
+    private let access: StoreAccess
+    private let codec: StoreCodec<Key, Value>
+
+    init(_ access: StoreAccess, _ codec: StoreCodec<Key, Value>) {
+        self.access = access
+        self.codec = codec
+    }
+
+    /// Returns the value of the session with exactly these bounds.
+    public func get(_ session: Windowed<Key>) throws -> Value? {
+        try codec.timestamped(access.value(for: segmentedKey(session)))?.value
+    }
+
+    /// Sets the value of a session, or deletes it if `value` is nil. The headers default to those of the record that
+    /// is being processed.
+    public func put(_ session: Windowed<Key>, _ value: Value?, headers: [RecordHeader]? = nil)
+        throws
+    {
+        try access.writable().set(
+            codec.encode(value, timestamp: nil, headers: headers), for: segmentedKey(session))
+    }
+
+    /// Deletes a session.
+    public func remove(_ session: Windowed<Key>) throws { try put(session, nil) }
+
+    /// Iterates over the sessions of `key` that end at or after `earliestEnd` and start at or before `latestStart`.
+    public func findSessions(
+        _ key: Key, earliestEnd: Int64 = 0, latestStart: Int64 = .max, reversed: Bool = false
+    ) throws -> StoreIterator<StoreEntry<Windowed<Key>, Value>> {
+        let bytes = try codec.encode(key: key)
+        return access.scan(keys: (bytes, bytes), times: (earliestEnd, .max), reversed: reversed) {
+            [codec] found, value in
+            guard found.suffix <= latestStart else { return nil }
+            return try codec.entry(
+                Windowed(key, window: Window(start: found.suffix, end: found.time)), value)
+        }
+    }
+
+    /// Iterates over the sessions of a range of keys that end within `ends` and start at or before `latestStart`. A
+    /// key bound that is nil is open. The sessions of different keys are not in time order.
+    public func findAllSessions(
+        fromKey lower: Key? = nil, throughKey upper: Key? = nil,
+        ends: ClosedRange<Int64> = 0...Int64.max,
+        latestStart: Int64 = .max, reversed: Bool = false
+    ) throws -> StoreIterator<StoreEntry<Windowed<Key>, Value>> {
+        let keys = (try lower.map(codec.encode(key:)), try upper.map(codec.encode(key:)))
+        return access.scan(
+            keys: keys, times: (ends.lowerBound, ends.upperBound), reversed: reversed
+        ) {
+            [self] found, value in
+            found.suffix <= latestStart ? try codec.entry(session(found), value) : nil
+        }
+    }
+
+    /// See `KeyValueStore.setFlushListener`.
+    package func setFlushListener(
+        sendOldValues: Bool,
+        _ listener: @escaping (StoreUpdate<Windowed<Key>, Value>) throws -> Void
+    ) -> Bool {
+        func decode(_ bytes: [UInt8]) throws -> Windowed<Key> {
+            guard let key = SegmentedKey.decode(bytes) else {
+                throw access.store.keyspace.corruption
+            }
+            return try session(key)
+        }
+        return codec.setFlushListener(sendOldValues: sendOldValues, key: decode, listener)
+    }
+
+    private func segmentedKey(_ session: Windowed<Key>) throws -> SegmentedKey {
+        SegmentedKey(
+            key: try codec.encode(key: session.key), time: session.window.end,
+            suffix: session.window.start)
+    }
+
+    private func session(_ key: SegmentedKey) throws -> Windowed<Key> {
+        Windowed(try codec.decode(key: key.key), window: Window(start: key.suffix, end: key.time))
+    }
+}

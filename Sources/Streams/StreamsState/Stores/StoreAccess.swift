@@ -1,0 +1,153 @@
+internal import Serialization
+
+/// A store together with the operations that its user may perform.
+package struct StoreAccess {
+    package enum Mode: Sendable {
+        /// For the processors that own the store.
+        case readWrite
+        /// For the processors that read a global store.
+        case readOnly
+        /// For interactive queries, which must not see writes that may still be aborted.
+        case committed
+    }
+
+    let store: ByteStore
+    private let mode: Mode
+
+    package init(_ store: ByteStore, mode: Mode) {
+        self.store = store
+        self.mode = mode
+    }
+
+    var isCommittedOnly: Bool { mode == .committed }
+    var observedTime: Int64 { store.observedTime(committedOnly: isCommittedOnly) }
+
+    func value(for key: [UInt8]) throws(StateStoreError) -> StoredValue? {
+        try store.value(for: key, committedOnly: isCommittedOnly)
+    }
+
+    func writable() throws(StateStoreError) -> ByteStore {
+        try store.checkOpen()
+        guard mode == .readWrite else {
+            throw StateStoreError(
+                .unsupported,
+                "Store \(store.name) is read-only here. Only the processors that own a store can write to it."
+            )
+        }
+        return store
+    }
+
+    /// Returns a window or a session, unless it has expired.
+    func value(for key: SegmentedKey) throws(StateStoreError) -> StoredValue? {
+        guard key.time >= store.segments.firstLiveTime(observedTime: observedTime) else {
+            return nil
+        }
+        return try value(for: key.encoded(in: store.segments))
+    }
+
+    /// Iterates over the windows or sessions in an inclusive range of keys and times, in the order of segment, key
+    /// and time. A key bound that is nil is open.
+    func scan<Element>(
+        keys: (lower: [UInt8]?, upper: [UInt8]?), times: (lower: Int64, upper: Int64),
+        reversed: Bool,
+        decode: @escaping (SegmentedKey, StoredValue) throws -> Element?
+    ) -> StoreIterator<Element> {
+        let first = max(times.lower, store.segments.firstLiveTime(observedTime: observedTime))
+        let last = min(times.upper, observedTime)
+        let ranges = first <= last ? segmentRanges(keys: keys, times: first...last) : []
+        return StoreIterator(ByteCursor(self, ranges: ranges, reversed: reversed)) {
+            [store] bytes, value in
+            guard let key = SegmentedKey.decode(bytes) else { throw store.keyspace.corruption }
+            return key.time >= first && key.time <= last ? try decode(key, value) : nil
+        }
+    }
+
+    /// Returns one range per segment. There are at most three, because a segment covers half the retention period.
+    private func segmentRanges(keys: (lower: [UInt8]?, upper: [UInt8]?), times: ClosedRange<Int64>)
+        -> [ByteRange]
+    {
+        let first = store.segments.segment(of: times.lowerBound)
+        return (first...store.segments.segment(of: times.upperBound)).map { segment in
+            var lower = SegmentedKey.prefix(segment: segment, key: keys.lower)
+            if keys.lower != nil { lower.append(ordered: times.lowerBound) }
+            var upper = SegmentedKey.prefix(segment: segment, key: keys.upper)
+            guard keys.upper != nil, times.upperBound < .max else {
+                return ByteRange(lower: lower, upper: ByteRange(prefix: upper).upper)
+            }
+            upper.append(ordered: times.upperBound + 1)
+            return ByteRange(lower: lower, upper: upper)
+        }
+    }
+}
+
+/// The serdes of a store, with the contexts that they receive.
+final class StoreCodec<Key, Value> {
+    private let keySerde: Serde<Key>
+    private let valueSerde: Serde<Value>
+    private let keyContext: SerializationContext
+    private let valueContext: SerializationContext
+    private let store: ByteStore
+
+    init(_ keySerde: Serde<Key>, _ valueSerde: Serde<Value>, store: ByteStore) {
+        self.keySerde = keySerde
+        self.valueSerde = valueSerde
+        self.store = store
+        keyContext = SerializationContext(topic: store.descriptor.serdeTopic, isKey: true)
+        valueContext = SerializationContext(topic: store.descriptor.serdeTopic, isKey: false)
+    }
+
+    func encode(key: Key) throws -> [UInt8] { try keySerde.serialize(key, context: keyContext) }
+    func decode(key: [UInt8]) throws -> Key { try keySerde.deserialize(key, context: keyContext) }
+
+    func encode(_ value: Value?, timestamp: Int64?, headers: [RecordHeader]?) throws -> StoredValue?
+    {
+        guard let value else { return nil }
+        var stored = store.storedValue([], timestamp: timestamp, headers: headers)
+        stored.bytes = try valueSerde.serialize(value, context: context(for: stored))
+        return stored
+    }
+
+    func value(_ stored: StoredValue) throws -> Value {
+        try valueSerde.deserialize(stored.bytes, context: context(for: stored))
+    }
+
+    func timestamped(_ stored: StoredValue?) throws -> Timestamped<Value>? {
+        guard let stored else { return nil }
+        return Timestamped(try value(stored), timestamp: stored.timestamp, headers: stored.headers)
+    }
+
+    func entry<EntryKey>(_ key: EntryKey, _ stored: StoredValue) throws -> StoreEntry<
+        EntryKey, Value
+    > {
+        StoreEntry(
+            key: key, value: try value(stored), timestamp: stored.timestamp, headers: stored.headers
+        )
+    }
+
+    /// Installs the store's flush listener. Returns false if the store has no cache.
+    func setFlushListener<EntryKey>(
+        sendOldValues: Bool, key: @escaping ([UInt8]) throws -> EntryKey,
+        _ listener: @escaping (StoreUpdate<EntryKey, Value>) throws -> Void
+    ) -> Bool {
+        guard store.cache != nil else { return false }
+        // `TaskState.deactivate` breaks this reference cycle.
+        store.flushListener = (
+            sendOldValues,
+            { [self] update in
+                try listener(
+                    StoreUpdate(
+                        key: key(update.key), new: timestamped(update.new),
+                        old: timestamped(update.old),
+                        recordTimestamp: store.context.record.timestamp,
+                        recordHeaders: store.context.record.headers))
+            }
+        )
+        return true
+    }
+
+    private func context(for stored: StoredValue) -> SerializationContext {
+        if stored.headers.isEmpty { return valueContext }
+        return SerializationContext(
+            topic: valueContext.topic, isKey: false, headers: stored.headers)
+    }
+}

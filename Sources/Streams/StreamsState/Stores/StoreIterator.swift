@@ -1,0 +1,73 @@
+/// The result of a range query, which is read from the store in pages of at most 256 entries.
+///
+/// An iterator holds no resource and needs no closing. The store may be changed during the iteration. The iterator is
+/// not a snapshot: it may or may not return entries that were written ahead of its position.
+public final class StoreIterator<Element> {
+    private var cursor: ByteCursor
+    /// Returns nil for an entry that the query excludes.
+    private let decode: ([UInt8], StoredValue) throws -> Element?
+
+    init(_ cursor: ByteCursor, decode: @escaping ([UInt8], StoredValue) throws -> Element?) {
+        self.cursor = cursor
+        self.decode = decode
+    }
+
+    /// Returns the next element, or nil at the end.
+    ///
+    /// - Throws: ``StateStoreError``, or the error of a serde.
+    public func next() throws -> Element? {
+        while let entry = try cursor.next() {
+            if let element = try decode(entry.key, entry.value) { return element }
+        }
+        return nil
+    }
+
+    /// Calls `body` with each remaining element.
+    public func forEach(_ body: (Element) throws -> Void) throws {
+        while let element = try next() { try body(element) }
+    }
+
+    /// Returns the remaining elements, but no more than `limit`.
+    public func collect(limit: Int = .max) throws -> [Element] {
+        var elements: [Element] = []
+        while elements.count < limit, let element = try next() { elements.append(element) }
+        return elements
+    }
+}
+
+/// A position in a scan over several ranges of local keys.
+struct ByteCursor {
+    private let store: ByteStore
+    private let committedOnly: Bool
+    private let reversed: Bool
+    /// The ranges that remain, with the current one last.
+    private var ranges: [ByteRange]
+    private var page: [(key: [UInt8], value: StoredValue)] = []
+    private var position = 0
+    /// Pages start small, because many queries read only their first entries.
+    private var pageSize: Int
+
+    /// Creates a cursor over `ranges`, which are in ascending order.
+    init(_ access: StoreAccess, ranges: [ByteRange], reversed: Bool, pageSize: Int = 16) {
+        store = access.store
+        committedOnly = access.isCommittedOnly
+        self.reversed = reversed
+        self.ranges = reversed ? ranges : ranges.reversed()
+        self.pageSize = pageSize
+    }
+
+    mutating func next() throws(StateStoreError) -> (key: [UInt8], value: StoredValue)? {
+        while position == page.count {
+            guard var range = ranges.popLast() else { return nil }
+            let next = try store.page(
+                of: range, reversed: reversed, limit: pageSize, committedOnly: committedOnly)
+            (page, position) = (next.entries, 0)
+            guard let lastKey = next.lastKey else { continue }
+            range.advance(past: lastKey, reversed: reversed)
+            ranges.append(range)
+            pageSize = min(pageSize * 4, 256)
+        }
+        position += 1
+        return page[position - 1]
+    }
+}

@@ -1,0 +1,125 @@
+internal import Model
+public import Serialization
+
+/// The factory of store definitions.
+///
+///     let counts = Stores.keyValue("counts", key: .string, value: .int64).withCaching()
+///
+/// As in Kafka, a store is persistent and logged, and has no cache, unless its definition is changed.
+public enum Stores {
+    /// Defines a ``KeyValueStore``.
+    public static func keyValue<Key, Value>(_ name: String, key: Serde<Key>, value: Serde<Value>)
+        -> StoreDefinition<KeyValueStore<Key, Value>>
+    {
+        StoreDefinition(name, .keyValue) {
+            KeyValueStore($0, StoreCodec(key, value, store: $0.store))
+        }
+    }
+
+    /// Defines a ``WindowStore``. `retention` must be at least `windowSize`, and should include the grace period. A
+    /// store that retains duplicates keeps every value that is written to a window.
+    public static func window<Key, Value>(
+        _ name: String, key: Serde<Key>, value: Serde<Value>, windowSize: Duration,
+        retention: Duration,
+        retainsDuplicates: Bool = false
+    ) -> StoreDefinition<WindowStore<Key, Value>> {
+        let size = windowSize.inMilliseconds
+        let kind = StoreConfiguration.Kind.window(
+            size: size, retention: retention.inMilliseconds, retainsDuplicates: retainsDuplicates)
+        return StoreDefinition(name, kind) {
+            WindowStore(
+                $0, StoreCodec(key, value, store: $0.store), size: size,
+                retainsDuplicates: retainsDuplicates)
+        }
+    }
+
+    /// Defines a ``SessionStore``. `retention` should cover the inactivity gap and the grace period.
+    public static func session<Key, Value>(
+        _ name: String, key: Serde<Key>, value: Serde<Value>, retention: Duration
+    ) -> StoreDefinition<SessionStore<Key, Value>> {
+        StoreDefinition(name, .session(retention: retention.inMilliseconds)) {
+            SessionStore($0, StoreCodec(key, value, store: $0.store))
+        }
+    }
+
+    /// Defines a ``VersionedStore``. `historyRetention` limits the age of both reads and writes.
+    public static func versioned<Key, Value>(
+        _ name: String, key: Serde<Key>, value: Serde<Value>, historyRetention: Duration
+    ) -> StoreDefinition<VersionedStore<Key, Value>> {
+        StoreDefinition(name, .versioned(historyRetention: historyRetention.inMilliseconds)) {
+            VersionedStore($0, StoreCodec(key, value, store: $0.store))
+        }
+    }
+}
+
+/// The description of a store (Kafka's `StoreBuilder`). It is also the typed handle with which processors and queries
+/// look up the store.
+public struct StoreDefinition<Store>: AnyStoreDefinition {
+    package var configuration: StoreConfiguration
+    package let open: @Sendable (StoreAccess) -> Store
+
+    init(
+        _ name: String, _ kind: StoreConfiguration.Kind,
+        open: @escaping @Sendable (StoreAccess) -> Store
+    ) {
+        configuration = StoreConfiguration(name: name, kind: kind)
+        self.open = open
+    }
+
+    public var name: String { configuration.name }
+
+    public var erased: ErasedStoreDefinition {
+        ErasedStoreDefinition(
+            configuration: configuration, storeType: ObjectIdentifier(Store.self), definition: self)
+    }
+
+    /// Keeps the store in memory. It is then restored from its changelog at every start.
+    public func inMemory(_ isInMemory: Bool = true) -> Self {
+        with { $0.isPersistent = !isInMemory }
+    }
+
+    /// Combines repeated writes to a key until the next commit, or until the cache is full. Versioned stores and
+    /// stores that retain duplicates ignore this setting.
+    public func withCaching(_ isCached: Bool = true) -> Self { with { $0.isCached = isCached } }
+
+    /// Enables the changelog, and overrides settings of its topic.
+    public func withLogging(topicConfigs: [String: String] = [:]) -> Self {
+        with {
+            $0.isLogged = true
+            $0.topicConfigs = topicConfigs
+        }
+    }
+
+    /// Disables the changelog. The contents are then lost when the task moves to another instance.
+    public func withoutLogging() -> Self { with { $0.isLogged = false } }
+
+    /// Keeps record headers with each value and in the changelog (KIP-1271).
+    public func withHeaders(_ storesHeaders: Bool = true) -> Self {
+        with { $0.storesHeaders = storesHeaders }
+    }
+
+    private func with(_ change: (inout StoreConfiguration) -> Void) -> Self {
+        var copy = self
+        change(&copy.configuration)
+        return copy
+    }
+}
+
+/// A ``StoreDefinition`` of any type.
+public protocol AnyStoreDefinition: Sendable {
+    var name: String { get }
+    /// The form in which a topology keeps the definition.
+    var erased: ErasedStoreDefinition { get }
+}
+
+/// A store definition whose type is checked at run time.
+public struct ErasedStoreDefinition: Sendable {
+    package let configuration: StoreConfiguration
+    package let storeType: ObjectIdentifier
+    fileprivate let definition: any Sendable
+
+    /// Returns the typed store, or nil if the definition has another type.
+    package func open<Store>(_ access: StoreAccess, as type: Store.Type) -> Store? {
+        (definition as? StoreDefinition<Store>)?.open(access)
+    }
+}

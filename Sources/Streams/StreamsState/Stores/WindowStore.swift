@@ -1,0 +1,93 @@
+public import Serialization
+
+/// A store that maps a key and a window start to a timestamped value.
+///
+/// A window expires when its start is at least the retention period before the latest start that was written. Range
+/// queries have inclusive bounds and return the windows of one key in time order. Times are in milliseconds since the
+/// Unix epoch. All methods throw ``StateStoreError`` or the error of a serde.
+public final class WindowStore<Key, Value> {
+    private let access: StoreAccess
+    private let codec: StoreCodec<Key, Value>
+    private let size: Int64
+    private let retainsDuplicates: Bool
+
+    init(
+        _ access: StoreAccess, _ codec: StoreCodec<Key, Value>, size: Int64, retainsDuplicates: Bool
+    ) {
+        self.access = access
+        self.codec = codec
+        self.size = size
+        self.retainsDuplicates = retainsDuplicates
+    }
+
+    /// Returns the value of one window. In a store that retains duplicates, use `fetch(_:from:through:)` instead.
+    public func get(_ key: Key, windowStart: Int64) throws -> Value? {
+        try getTimestamped(key, windowStart: windowStart)?.value
+    }
+
+    /// Returns the value of one window with its timestamp and headers.
+    public func getTimestamped(_ key: Key, windowStart: Int64) throws -> Timestamped<Value>? {
+        let key = SegmentedKey(key: try codec.encode(key: key), time: windowStart, suffix: 0)
+        return try codec.timestamped(access.value(for: key))
+    }
+
+    /// Sets the value of a window, or deletes it if `value` is nil. A store that retains duplicates adds the value
+    /// and ignores nil. The timestamp and the headers default to those of the record that is being processed.
+    public func put(
+        _ key: Key, _ value: Value?, windowStart: Int64, timestamp: Int64? = nil,
+        headers: [RecordHeader]? = nil
+    ) throws {
+        let store = try access.writable()
+        var key = SegmentedKey(key: try codec.encode(key: key), time: windowStart, suffix: 0)
+        if retainsDuplicates {
+            guard value != nil else { return }
+            store.metadata.sequence = (store.metadata.sequence &+ 1) & .max
+            key.suffix = Int64(store.metadata.sequence)
+        }
+        try store.set(codec.encode(value, timestamp: timestamp, headers: headers), for: key)
+    }
+
+    /// Iterates over the windows of `key` that start from `earliest` through `latest`.
+    public func fetch(
+        _ key: Key, from earliest: Int64, through latest: Int64, reversed: Bool = false
+    ) throws
+        -> StoreIterator<StoreEntry<Windowed<Key>, Value>>
+    {
+        let bytes = try codec.encode(key: key)
+        return access.scan(keys: (bytes, bytes), times: (earliest, latest), reversed: reversed) {
+            [self] found, value in
+            try codec.entry(windowed(key, start: found.time), value)
+        }
+    }
+
+    /// Iterates over the windows of a range of keys that start from `earliest` through `latest`. A key bound that is
+    /// nil is open. As in Kafka, the windows of different keys are not in time order.
+    public func fetchAll(
+        fromKey lower: Key? = nil, throughKey upper: Key? = nil, from earliest: Int64 = 0,
+        through latest: Int64 = .max, reversed: Bool = false
+    ) throws -> StoreIterator<StoreEntry<Windowed<Key>, Value>> {
+        let keys = (try lower.map(codec.encode(key:)), try upper.map(codec.encode(key:)))
+        return access.scan(keys: keys, times: (earliest, latest), reversed: reversed) {
+            [self] found, value in
+            try codec.entry(windowed(codec.decode(key: found.key), start: found.time), value)
+        }
+    }
+
+    /// See `KeyValueStore.setFlushListener`.
+    package func setFlushListener(
+        sendOldValues: Bool,
+        _ listener: @escaping (StoreUpdate<Windowed<Key>, Value>) throws -> Void
+    ) -> Bool {
+        func decode(_ bytes: [UInt8]) throws -> Windowed<Key> {
+            guard let key = SegmentedKey.decode(bytes) else {
+                throw access.store.keyspace.corruption
+            }
+            return windowed(try codec.decode(key: key.key), start: key.time)
+        }
+        return codec.setFlushListener(sendOldValues: sendOldValues, key: decode, listener)
+    }
+
+    private func windowed(_ key: Key, start: Int64) -> Windowed<Key> {
+        Windowed(key, window: Window(start: start, end: start.saturatingAdd(size)))
+    }
+}
