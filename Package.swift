@@ -401,6 +401,9 @@ let unitTests: [Target] = [
             "ClientCore", "Client", "ClientAdmin", "TestSupport",
         ]),
     tests(
+        "StreamsEngineTests", in: "Streams",
+        uses: ["Model", "Serialization", "StreamsState", "StreamsCore", "MartletStreamsTesting"]),
+    tests(
         "BrokerTests", in: "Server",
         uses: [
             "Bytes", "Model", "Ports", "TextFormats", "Wire", "WireMessages", "InternalRecords",

@@ -3,7 +3,7 @@ internal import StreamsState
 /// The names under which a topology keeps state: its stores and its repartition topics.
 ///
 /// Generated names contain the position of their operator, so adding an operator can rename every later store. The new
-/// store would start empty. The runtime saves this summary and refuses a start that would abandon state.
+/// store would start empty. The runtime saves this summary and rejects a start that would abandon state.
 package struct StateSummary: Hashable, Sendable {
     /// One line per item, such as `store counts key-value` or `repartition app-words-repartition`, sorted.
     package let lines: [String]
