@@ -79,7 +79,8 @@ struct RebootstrapTests {
         harness.cluster.respondsToMetadata = false
         _ = try harness.send("u", 0)
         try harness.advanceTime(by: .seconds(1))
-        let refresh = try #require(harness.pendingRequests.popLast())
+        let refresh = try #require(harness.pendingRequests.last)
+        harness.pendingRequests.removeLast()
         #expect(refresh.header.apiKey == .metadata && refresh.node == 2)
         var response = MetadataResponse()
         response.errorCode = .rebootstrapRequired
