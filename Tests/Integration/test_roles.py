@@ -227,7 +227,7 @@ class Tools(unittest.TestCase):
             "features", "upgrade", "--feature", "metadata.version=99", check=False)
         self.assertEqual(failed.returncode, 1)
         self.assertIn("Could not upgrade metadata.version to 99. The update failed", failed.stdout)
-        self.assertIn("only supports versions 7-30", failed.stdout)
+        self.assertIn("only supports versions 7-33", failed.stdout)
         self.assertIn("1 out of 1 operation(s) failed.", failed.stderr)
 
     def test_dump_log_reads_segments_indexes_and_producer_snapshots(self):

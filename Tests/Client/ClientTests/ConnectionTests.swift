@@ -151,7 +151,7 @@ struct ConnectionTests {
         }
         var reader = ByteReader(frame.suffix(from: 4))
         let header = try RequestHeader(request: &reader)
-        #expect(header.requestApiVersion == 4)
+        #expect(header.requestApiVersion == 5)
         var range = ApiVersionsResponse.ApiVersion()
         range.apiKey = 18
         range.maxVersion = 2

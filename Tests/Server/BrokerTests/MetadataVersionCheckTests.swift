@@ -27,6 +27,13 @@ struct FormatCheckTests {
         #expect(MetadataVersionCheck.unsupportedFeature(of: FeatureName.kraftVersion, at: 2) != nil)
     }
 
+    @Test func `a starting node rejects an unknown or unsupported finalized feature`() {
+        let check = MetadataVersionCheck.unsupportedFeature(among:)
+        #expect(check(["metadata.version": 33, "share.version": 2, "future.version": 0]) == nil)
+        #expect(check(["streams.version": 2])?.hasSuffix("supports up to 1") == true)
+        #expect(check(["future.version": 1])?.hasSuffix("lacks that feature") == true)
+    }
+
     @Test func `the level of a feature that does not affect the metadata format is ignored`() {
         #expect(MetadataVersionCheck.unsupportedFeature(of: [level("streams.version", 9)]) == nil)
     }

@@ -147,7 +147,7 @@ struct FeatureTests {
                 .contains("might delete metadata") == true)
         #expect(
             update(&cluster, [FeatureUpdate(Self.metadata, to: 6, .unsafeDowngrade)])?
-                .hasSuffix("Local controller 100 only supports versions 7-30") == true)
+                .hasSuffix("Local controller 100 only supports versions 7-33") == true)
     }
 
     @Test
