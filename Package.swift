@@ -67,6 +67,8 @@ func systemLibrary(_ name: String, pkgConfig: String, debianPackage: String) -> 
 
 let system: [Target] = [
     .target(name: "CCRC", path: "Sources/System/CCRC", cSettings: [.unsafeFlags(["-O3"])]),
+    .target(name: "CCurl", path: "Sources/System/CCurl"),
+    .target(name: "CKerberos", path: "Sources/System/CKerberos"),
     .target(name: "CPlatform", path: "Sources/System/CPlatform"),
     .target(name: "CRE2", path: "Sources/System/CRE2", linkerSettings: [.linkedLibrary("re2")]),
     .target(
@@ -76,6 +78,7 @@ let system: [Target] = [
     systemLibrary("CLZ4", pkgConfig: "liblz4", debianPackage: "liblz4-dev"),
     systemLibrary("CZstd", pkgConfig: "libzstd", debianPackage: "libzstd-dev"),
     systemLibrary("CSnappy", pkgConfig: "snappy", debianPackage: "libsnappy-dev"),
+    systemLibrary("CPCRE2", pkgConfig: "libpcre2-8", debianPackage: "libpcre2-dev"),
     systemLibrary("COpenSSL", pkgConfig: "libcrypto", debianPackage: "libssl-dev"),
 ]
 
@@ -112,7 +115,7 @@ let formats: [Target] = [
         "Compression", in: "Formats", uses: ["CZlib", "CLZ4", "CZstd", "CSnappy", "Bytes"],
         optimize: .speed),
     module("Records", in: "Formats", uses: ["Bytes", "Model", "Compression"], optimize: .speed),
-    module("Patterns", in: "Formats", uses: ["CRE2"]),
+    module("Patterns", in: "Formats", uses: ["CPCRE2", "CRE2"]),
     module("Cryptography", in: "Formats", uses: ["COpenSSL", "Bytes", "Model"]),
     module(
         "SASL", in: "Formats",
@@ -155,6 +158,13 @@ let io: [Target] = [
     module(
         "Networking", in: "IO", uses: ["CPlatform", "CTLS", "Bytes", "Model", "Ports", "Platform"],
         optimize: .speed),
+    module(
+        "HTTPClient", in: "IO",
+        uses: ["CCurl", "Bytes", "Model", "Ports", "Platform", "Networking"]),
+    module(
+        "IdentityProviders", in: "IO",
+        uses: ["CKerberos", "Bytes", "Model", "Ports", "TextFormats", "Platform", "HTTPClient"],
+        optimize: .buildTime),
 ]
 
 let client: [Target] = [
@@ -164,7 +174,7 @@ let client: [Target] = [
             "Bytes", "Model", "Wire", "WireMessages", "InternalRecords", "Compression", "Records",
             "SASL",
         ]),
-    module("Client", in: "Client", uses: ["Bytes", "Model", "Ports", "ClientCore"]),
+    module("Client", in: "Client", uses: ["Bytes", "Model", "Ports", "SASL", "ClientCore"]),
     module(
         "ClientAdmin", in: "Client",
         uses: [
@@ -277,7 +287,8 @@ let tools: [Target] = [
         "ToolKit", in: "Tools",
         uses: [
             "Bytes", "Model", "Ports", "TextFormats", "Patterns", "SASL", "Configuration",
-            "Metadata", "Platform", "Networking", "Client", "ClientAdmin", "ToolIO",
+            "Metadata", "Platform", "Networking", "IdentityProviders", "Client", "ClientAdmin",
+            "ToolIO",
         ], optimize: .buildTime),
     module(
         "AdminTools", in: "Tools",
@@ -395,6 +406,11 @@ let unitTests: [Target] = [
     tests(
         "NetworkingTests", in: "IO", uses: ["Bytes", "Model", "Ports", "Platform", "Networking"]),
     tests(
+        "HTTPClientTests", in: "IO",
+        uses: ["Bytes", "Model", "Ports", "Platform", "Networking", "HTTPClient"]),
+    tests(
+        "IdentityProvidersTests", in: "IO", uses: ["Bytes", "Model", "Ports", "IdentityProviders"]),
+    tests(
         "ClientTests", in: "Client",
         uses: [
             "Bytes", "Model", "Wire", "WireMessages", "InternalRecords", "Records", "SASL",
@@ -466,7 +482,8 @@ let executables: [Target] = [
         name: "martlet",
         dependencies: [
             "Bytes", "Model", "Ports", "TextFormats", "Configuration", "Telemetry", "Platform",
-            "Networking", "ServerCore", "Broker", "ToolKit", "StorageTools", "Tools",
+            "Networking", "HTTPClient", "IdentityProviders", "ServerCore", "Broker", "ToolKit",
+            "StorageTools", "Tools",
         ],
         path: "Sources/Executables/martlet", swiftSettings: settings()),
     .executableTarget(

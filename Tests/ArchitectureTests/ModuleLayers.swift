@@ -83,8 +83,12 @@ enum ModuleLayers {
     /// module may import a toolchain or C module that is not listed here.
     private static let allowedImporters: [String: ModuleSet] = [
         // The server, the client and the log storage use `Ports` instead, so that the simulator can run them.
-        "Platform": ModuleSet(layers: [.tools, .executables], modules: ["Networking"]),
-        "Networking": ModuleSet(layers: [.tools], modules: ["martlet"]),
+        "Platform": ModuleSet(
+            layers: [.tools, .executables],
+            modules: ["Networking", "HTTPClient", "IdentityProviders"]),
+        "Networking": ModuleSet(layers: [.tools], modules: ["HTTPClient", "martlet"]),
+        "HTTPClient": ModuleSet(layers: [.tools], modules: ["IdentityProviders", "martlet"]),
+        "IdentityProviders": ModuleSet(layers: [.tools], modules: ["martlet"]),
 
         "CCRC": ModuleSet(modules: ["Bytes"]),
         "CZlib": ModuleSet(modules: ["Compression"]),
@@ -92,6 +96,9 @@ enum ModuleLayers {
         "CZstd": ModuleSet(modules: ["Compression"]),
         "CSnappy": ModuleSet(modules: ["Compression"]),
         "CRE2": ModuleSet(modules: ["Patterns"]),
+        "CPCRE2": ModuleSet(modules: ["Patterns"]),
+        "CCurl": ModuleSet(modules: ["HTTPClient"]),
+        "CKerberos": ModuleSet(modules: ["IdentityProviders"]),
         "COpenSSL": ModuleSet(modules: ["Cryptography"]),
         "CPlatform": ModuleSet(modules: ["Platform", "Networking"]),
         "CTLS": ModuleSet(modules: ["Networking"]),
@@ -99,7 +106,8 @@ enum ModuleLayers {
         "Synchronization": ModuleSet(modules: [
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "Client", "ToolIO",
-            "ClientTools", "SimulatedIO", "Simulation", "martlet",
+            "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient",
+            "IdentityProviders",
         ]),
         "Glibc": ModuleSet(modules: ["Bytes", "Platform", "Networking", "wire-generator"]),
         // The generator and its plugin run only at build time.
@@ -121,7 +129,8 @@ enum ModuleLayers {
 
     /// The modules that may use `unsafe`.
     static let unsafeModules: Set<String> = [
-        "Bytes", "Compression", "Patterns", "Cryptography", "Platform", "Networking",
+        "Bytes", "Compression", "Patterns", "Cryptography", "Platform", "Networking", "HTTPClient",
+        "IdentityProviders",
     ]
 
     /// The modules that may bypass `Sendable` checks. `LoopBound` in `Ports` relies on confinement to one event loop,

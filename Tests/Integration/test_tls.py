@@ -271,9 +271,9 @@ class OneNode(unittest.TestCase):
         node = cluster.nodes[1]
         node.write_config(ssl_keystore_type="JKS", ssl_keystore_location=certificates.path("old.jks"),
                           ssl_keystore_password="secret")
-        self.assertIn("keytool -importkeystore", self.start_fails(cluster))
+        self.assertIn("truncated or corrupt", self.start_fails(cluster))
         findings = run("doctor", "--config", node.config, check=False).stdout
-        self.assertIn("keytool -importkeystore", findings)
+        self.assertIn("truncated or corrupt", findings)
 
     def test_hostname_verification_rejects_a_certificate_for_another_host(self):
         cluster, certificates = self.node(ssl_client_auth="none")

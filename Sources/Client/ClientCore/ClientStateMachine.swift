@@ -94,6 +94,20 @@ extension ClientStateMachine {
         network.closed(id, because: reason, now: now)
     }
 
+    /// Handles the token for a `requestSASLToken` effect. `isLast` is true if the mechanism has no further token.
+    public mutating func saslTokenProduced(
+        _ token: SharedBytes, isLast: Bool, on id: ConnectionID, now: Instant
+    ) {
+        network.sendExternalToken(token, isLast: isLast, on: id, now: now)
+    }
+
+    /// Handles the failure of a `requestSASLToken` effect. After a retriable failure the client reconnects.
+    public mutating func saslTokenFailed(
+        _ cause: String, isRetriable: Bool, on id: ConnectionID, now: Instant
+    ) {
+        network.externalTokenFailed(cause, isRetriable: isRetriable, on: id, now: now)
+    }
+
     /// Runs all components until none can make further progress at `now`.
     public mutating func advance(to now: Instant) {
         guard !isClosed else { return }

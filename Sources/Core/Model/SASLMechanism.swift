@@ -6,10 +6,14 @@ public enum SASLMechanism: Hashable, Sendable {
     case scram(ScramMechanism)
     /// Authentication with a signed OAuth 2 bearer token from an identity provider (RFC 7628).
     case oauthBearer
+    /// Authentication with a Kerberos ticket (RFC 4752).
+    case gssapi
 
     /// All mechanisms, in the order in which they are advertised.
     public static let all: [SASLMechanism] =
-        [.plain] + ScramMechanism.allCases.map { SASLMechanism.scram($0) } + [.oauthBearer]
+        [.plain] + ScramMechanism.allCases.map { SASLMechanism.scram($0) } + [
+            .oauthBearer, .gssapi,
+        ]
 
     /// The SASL mechanism name.
     public var name: String {
@@ -17,6 +21,7 @@ public enum SASLMechanism: Hashable, Sendable {
         case .plain: "PLAIN"
         case .scram(let mechanism): mechanism.name
         case .oauthBearer: "OAUTHBEARER"
+        case .gssapi: "GSSAPI"
         }
     }
 

@@ -7,7 +7,7 @@ public struct TLSSettings: Hashable, Sendable {
         case pemFile(String, password: String?)
         /// Inline PEM text, with the password that decrypts its private key.
         case pemText(String, password: String?)
-        /// A PKCS#12 file, which is the format that keytool writes regardless of the file extension.
+        /// A PKCS#12, JKS or JCEKS file, with the password of the store. The content determines the format.
         case pkcs12File(String, password: String?)
     }
 
@@ -26,6 +26,8 @@ public struct TLSSettings: Hashable, Sendable {
 
     /// The key store: the private key and its certificate chain, leaf certificate first. A server requires one.
     public var keyStore: Store?
+    /// The password of the private keys in a JKS or JCEKS key store, or nil if it is the password of the store.
+    public var keyPassword: String?
     /// The trust store, or nil to use the system's certificate authorities.
     public var trustStore: Store?
     public var clientCertificate = ClientCertificate.none

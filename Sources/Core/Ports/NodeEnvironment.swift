@@ -14,6 +14,10 @@ public struct NodeEnvironment: Sendable {
     /// The loop that serves health probes and metrics, so that they respond while a disk blocks a data loop. If nil,
     /// the first data loop serves them.
     public let httpLoop: (any EventLoop)?
+    /// The client for outgoing HTTP requests, or nil if the environment has none.
+    public var httpClient: (any HTTPTransport)?
+    /// The access to Kerberos and OAuth token endpoints, or nil if the environment has none.
+    public var identityProvider: (any IdentityProvider)?
 
     public init(
         fileSystem: any FileSystem, transport: any Transport, entropy: any RandomSource,

@@ -1,6 +1,8 @@
 internal import Broker
 internal import Bytes
 internal import Configuration
+internal import HTTPClient
+internal import IdentityProviders
 internal import Model
 internal import Networking
 internal import Platform
@@ -106,10 +108,15 @@ enum ServerStart {
         }
         let controllerLoop = try configuration.isController ? EpollLoop(name: "controller") : nil
         let httpLoop = try configuration.httpListener != nil ? EpollLoop(name: "http") : nil
-        let world = NodeEnvironment(
+        var world = NodeEnvironment(
             fileSystem: LinuxFileSystem(), transport: transport, entropy: LinuxEntropy(),
             dataLoops: dataLoops, metadataLoop: metadataLoop,
             controllerListenerLoop: controllerLoop, httpLoop: httpLoop)
+        let (http, securityLog) = (CurlHTTPClient(), logging.log("security"))
+        world.httpClient = http
+        world.identityProvider = LinuxIdentityProvider(
+            http: http, allowedURLs: JavaOptions.allowedOAuthURLs,
+            warn: { securityLog.write(.warn, "credentialRenewalFailed", peer: "", ["cause": $0]) })
         let end: @Sendable (Int32) -> Void = { code in
             Self.status.withLock { if $0 == nil { $0 = code } }
             metadataLoop.stop()

@@ -6,6 +6,7 @@ internal import Tools
 // on its own event loops, and only the tools use Swift concurrency.
 
 HostProcess.openStandardStreams()
+JavaOptions.exportKerberosConfiguration()
 if let words = Tools.serverArguments(CommandLine.arguments) {
     HostProcess.exit(ServerStart.run(words))
 }

@@ -3,10 +3,12 @@ internal import CRE2
 /// The reason why a regular expression was rejected.
 public enum PatternError: Error, Equatable {
     case tooLong(limit: Int)
-    /// The pattern is not valid RE2 syntax or needs too much memory. The payload is RE2's error message.
+    /// The pattern is malformed or needs too much memory. The payload is the error message.
     case invalid(String)
     /// Matching the pattern against all topic names would take too long.
     case tooExpensive
+    /// A `CapturingPattern` reached its limit on backtracking steps, memory or text length.
+    case matchLimitExceeded
 }
 
 extension PatternError: CustomStringConvertible {
@@ -16,6 +18,7 @@ extension PatternError: CustomStringConvertible {
         case .tooLong(let limit): "the pattern is longer than \(limit) bytes"
         case .invalid(let message): message
         case .tooExpensive: "matching the pattern against all topics would take too long"
+        case .matchLimitExceeded: "matching the name against the pattern exceeds the match limit"
         }
     }
 }
@@ -42,7 +45,7 @@ extension PatternError: CustomStringConvertible {
         // SAFETY: RE2 copies the pattern before it returns, and never returns null.
         let handle = text.withUTF8 { bytes in
             unsafe bytes.withMemoryRebound(to: CChar.self) {
-                unsafe cre2_make($0.baseAddress, $0.count, memoryMax, 0)
+                unsafe cre2_make($0.baseAddress, $0.count, memoryMax)
             }
         }
         guard let handle = unsafe handle else { preconditionFailure("RE2 returned a null pattern") }

@@ -9,12 +9,15 @@ public enum ClientCredentials: Hashable, Sendable {
     /// (KIP-48).
     case scram(ScramMechanism, user: String, password: String, isToken: Bool)
     case token(BearerToken)
+    /// A Kerberos login, or an OAuth client that gets its tokens from a token endpoint.
+    case external(ExternalLogin)
 
     public var mechanism: SASLMechanism {
         switch self {
         case .plain: .plain
         case .scram(let mechanism, _, _, _): .scram(mechanism)
         case .token: .oauthBearer
+        case .external(let login): login.mechanism
         }
     }
 
@@ -25,12 +28,15 @@ public enum ClientCredentials: Hashable, Sendable {
         public init(_ description: String) { self.description = description }
     }
 
+    /// Creates credentials that need no external service. For GSSAPI and token endpoints, use `external`.
+    ///
     /// - Parameters:
     ///   - options: The options of the JAAS login module.
     ///   - token: The issued OAUTHBEARER token, or nil if the options describe an unsigned token.
     public init(
         _ mechanism: SASLMechanism, options: [Identifier: String], token: String? = nil
     ) throws(InvalidOption) {
+        guard mechanism != .gssapi else { throw InvalidOption("GSSAPI needs a Kerberos login") }
         if mechanism == .oauthBearer {
             if let token {
                 self = .token(.issued(token))
@@ -96,7 +102,7 @@ public struct UnsignedToken: Hashable, Sendable {
         else {
             throw .init(
                 "No OAUTHBEARER token is configured. "
-                    + "Set sasl.oauthbearer.token.endpoint.url=file:///…, or for development set "
+                    + "Set sasl.oauthbearer.token.endpoint.url, or for development set "
                     + "unsecuredLoginStringClaim_sub=\"…\" in the login module.")
         }
     }

@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 internal import Cryptography
 internal import Model
 internal import TextFormats
@@ -61,6 +61,16 @@ public struct JWKS: Sendable {
             return VerificationKey(x: x, y: y)
         default: return nil
         }
+    }
+
+    /// Returns true if `message` is a client's OAUTHBEARER message with a signed token whose key is not in this set.
+    public func lacksKey(forClientMessage message: SharedBytes) -> Bool {
+        var budget = UnicodeNormalizationBudget()
+        guard let text = message.utf8, budget.charge(text),
+            let token = OAuthBearerServer.parseInitialResponse(of: text).flatMap({ JWT($0.token) }),
+            let algorithm = VerificationKey.Algorithm(rawValue: token.algorithm)
+        else { return false }
+        return key(named: token.keyID, algorithm) == nil
     }
 
     /// Returns the public key for a token's key id. If the token has no key id, returns a key only if it is the only

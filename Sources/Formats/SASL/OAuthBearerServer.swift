@@ -44,7 +44,7 @@ struct OAuthBearerServer: Sendable {
     }
 
     /// Parses `n,a=ann,^Aauth=Bearer token^A^A`. Pairs other than `auth` are SASL extensions and are ignored.
-    private static func parseInitialResponse(of text: String) -> (
+    static func parseInitialResponse(of text: String) -> (
         authorizationID: String, token: Substring
     )? {
         let fields = text.split(separator: separator, omittingEmptySubsequences: false)

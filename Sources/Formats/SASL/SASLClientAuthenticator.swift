@@ -11,6 +11,8 @@ internal import WireMessages
 public struct SASLClientAuthenticator: Sendable {
     public enum Step: Hashable, Sendable {
         case send(SharedBytes)
+        /// The owner must get the next token from the identity provider and pass it to `resume`.
+        case requestToken(SASLTokenRequest)
         /// The client is authenticated and must re-authenticate after `reauthenticateAfter`. Nil means that the session
         /// never expires.
         case authenticated(reauthenticateAfter: Duration?)
@@ -18,6 +20,10 @@ public struct SASLClientAuthenticator: Sendable {
 
     private enum State: Sendable {
         case handshaking
+        /// The owner is getting a token for an external login.
+        case awaitingToken
+        /// An external token is in flight, and another will follow.
+        case awaitingChallenge(ExternalLogin)
         case authenticating
     }
 
@@ -27,6 +33,7 @@ public struct SASLClientAuthenticator: Sendable {
     private static let reauthenticationPercent = 85
 
     private let mechanism: SASLMechanism
+    private let externalLogin: ExternalLogin?
     private let clientID: Identifier
     /// The SaslAuthenticate version.
     private let version: Int16
@@ -49,6 +56,7 @@ public struct SASLClientAuthenticator: Sendable {
         }
         version = min(offered.upperBound, known.upperBound)
         mechanism = credentials.mechanism
+        externalLogin = if case .external(let login) = credentials { login } else { nil }
         self.clientID = clientID
         exchange = SASLClientExchange(credentials, nonce: nonce, now: now)
     }
@@ -70,16 +78,19 @@ public struct SASLClientAuthenticator: Sendable {
         switch state {
         case .handshaking:
             try check(handshake: Self.decode(frame, Self.handshakeVersion))
+            if let externalLogin {
+                state = .awaitingToken
+                return .requestToken(SASLTokenRequest(login: externalLogin, challenge: nil))
+            }
             state = .authenticating
             return .send(try tokenFrame(exchange.initialResponse, correlationID))
+        case .awaitingToken: throw .malformed
+        case .awaitingChallenge(let login):
+            let challenge = try successfulResponse(in: frame).authBytes
+            state = .awaitingToken
+            return .requestToken(SASLTokenRequest(login: login, challenge: challenge))
         case .authenticating:
-            let response: SaslAuthenticateResponse = try Self.decode(frame, version)
-            guard response.errorCode == .none else {
-                let message = response.errorMessage ?? ""
-                throw ClientAuthenticationError(
-                    response.errorCode,
-                    message.isEmpty ? "Authentication failed: \(response.errorCode.name)" : message)
-            }
+            let response = try successfulResponse(in: frame)
             if let token = try exchange.received(response.authBytes) {
                 return .send(try tokenFrame(token, correlationID))
             }
@@ -87,6 +98,32 @@ public struct SASLClientAuthenticator: Sendable {
                 reauthenticateAfter: Self.reauthenticationDelay(
                     ofSession: response.sessionLifetimeMs))
         }
+    }
+
+    /// Returns the request that carries the token for the last `requestToken` step.
+    ///
+    /// - Parameter isLast: Whether the mechanism has no further token to send.
+    public mutating func resume(
+        with token: SharedBytes, isLast: Bool, next correlationID: Int32
+    ) throws(ClientAuthenticationError) -> SharedBytes {
+        guard case .awaitingToken = state, let externalLogin else {
+            preconditionFailure("a SASL token was supplied without a request")
+        }
+        state = isLast ? .authenticating : .awaitingChallenge(externalLogin)
+        return try tokenFrame(token, correlationID)
+    }
+
+    private func successfulResponse(
+        in frame: SharedBytes
+    ) throws(ClientAuthenticationError) -> SaslAuthenticateResponse {
+        let response: SaslAuthenticateResponse = try Self.decode(frame, version)
+        guard response.errorCode == .none else {
+            let message = response.errorMessage ?? ""
+            throw ClientAuthenticationError(
+                response.errorCode,
+                message.isEmpty ? "Authentication failed: \(response.errorCode.name)" : message)
+        }
+        return response
     }
 
     private static func reauthenticationDelay(ofSession milliseconds: Int64) -> Duration? {
@@ -143,6 +180,13 @@ public struct SASLClientAuthenticator: Sendable {
             throw .malformed
         }
     }
+}
+
+/// A request for the next token of an external login.
+public struct SASLTokenRequest: Hashable, Sendable {
+    public let login: ExternalLogin
+    /// The server's challenge, or nil for the first token of an exchange.
+    public let challenge: SharedBytes?
 }
 
 /// The generator of nonces for SASL exchanges.

@@ -11,11 +11,13 @@ struct SASLClientExchange: Sendable {
         case scramFinalSent(serverSignature: SharedBytes)
         /// The bearer token was sent. A non-empty challenge describes why it was rejected.
         case tokenSent
+        /// The Kerberos library processes the challenges, so this type only sees the final response.
+        case kerberos
         case complete
     }
 
     private var state: State
-    /// The client's initial response.
+    /// The client's initial response. It is empty for an external login, whose tokens the connection's owner supplies.
     let initialResponse: SharedBytes
 
     init(_ credentials: ClientCredentials, nonce: String, now: Timestamp) {
@@ -31,6 +33,9 @@ struct SASLClientExchange: Sendable {
             initialResponse = SharedBytes(
                 utf8: "n,,\u{1}auth=Bearer \(token.text(at: now))\u{1}\u{1}")
             state = .tokenSent
+        case .external(let login):
+            initialResponse = .empty
+            state = login.mechanism == .gssapi ? .kerberos : .tokenSent
         }
     }
 
@@ -39,7 +44,7 @@ struct SASLClientExchange: Sendable {
         -> SharedBytes?
     {
         switch state {
-        case .plainSent:
+        case .plainSent, .kerberos:
             state = .complete
             return nil
         case .scramFirstSent(let mechanism, let first, let password):

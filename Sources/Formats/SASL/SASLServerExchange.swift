@@ -15,6 +15,8 @@ public struct SASLServerExchange: Sendable {
         case plain([Identifier: String])
         case scram(ScramServer)
         case bearer(OAuthBearerServer)
+        /// The Kerberos library processes the tokens, outside this module.
+        case kerberos
     }
 
     private var state: MechanismState
@@ -30,6 +32,7 @@ public struct SASLServerExchange: Sendable {
         case .plain: state = .plain(passwords)
         case .scram(let mechanism): state = .scram(ScramServer(mechanism, nonce: nonce))
         case .oauthBearer: state = .bearer(OAuthBearerServer(tokens))
+        case .gssapi: state = .kerberos
         }
     }
 
@@ -52,6 +55,8 @@ public struct SASLServerExchange: Sendable {
         case .bearer(var server):
             defer { state = .bearer(server) }
             return try server.received(token, context)
+        case .kerberos:
+            throw ServerAuthenticationError(cause: "the listener has no Kerberos keytab")
         }
     }
 }

@@ -91,6 +91,13 @@ final class TLSConfigSnapshot: @unchecked Sendable {
     // MARK: Stores
 
     private func loadKeyStore(_ source: KeyStoreSource) throws(TLSError) {
+        guard !source.isJavaFormat else {
+            // OpenSSL keeps the last key of each key type, so load the first entry last.
+            for entry in try source.javaIdentities(keyPassword: settings.keyPassword).reversed() {
+                try loadKeyStore(entry)
+            }
+            return
+        }
         // SAFETY: the library reads `count` bytes and copies what it needs.
         let isLoaded = unsafe source.bytes.withUnsafeBytes { bytes in
             source.isPEM
@@ -108,6 +115,7 @@ final class TLSConfigSnapshot: @unchecked Sendable {
             _ = unsafe ctls_trust_system(context)
             return
         }
+        guard !source.isJavaFormat else { return try loadTrustStore(source.javaTrustAnchors()) }
         // SAFETY: OpenSSL reads `count` bytes and copies what it needs.
         let isLoaded = unsafe source.bytes.withUnsafeBytes { bytes in
             source.isPEM
@@ -181,11 +189,6 @@ final class TLSConfigSnapshot: @unchecked Sendable {
 
 /// The contents of a key store or trust store, read from a file or from an inline setting.
 private struct KeyStoreSource {
-    /// Magic numbers of Java's old formats, JKS and JCEKS.
-    private static let oldFormats: [[UInt8]] = [
-        [0xFE, 0xED, 0xFE, 0xED], [0xCE, 0xCE, 0xCE, 0xCE],
-    ]
-
     let bytes: [UInt8]
     let isPEM: Bool
     let password: String?
@@ -213,12 +216,34 @@ private struct KeyStoreSource {
                     "\(path) is in PEM format. Set ssl.keystore.type or ssl.truststore.type to PEM."
                 )
             }
-            guard !Self.oldFormats.contains(Array(bytes.prefix(4))) else {
-                throw TLSError(
-                    "\(path) is a JKS or JCEKS store, which is not supported. Convert it: keytool "
-                        + "-importkeystore -srckeystore \(path) -destkeystore \(path).p12 "
-                        + "-deststoretype PKCS12")
-            }
+        }
+    }
+
+    private init(pem: [UInt8], path: String?) {
+        (bytes, isPEM, password, self.path) = (pem, true, nil, path)
+    }
+
+    /// Whether the store is a JKS or JCEKS file, which must be converted before OpenSSL can read it.
+    var isJavaFormat: Bool { !isPEM && JavaKeyStore.recognizes(bytes) }
+
+    /// Converts a JKS or JCEKS key store to one PEM source for each private key.
+    func javaIdentities(keyPassword: String?) throws(TLSError) -> [KeyStoreSource] {
+        do throws(TLSError) {
+            return try JavaKeyStore(bytes, password: password)
+                .identitiesPEM(keyPassword: keyPassword ?? password ?? "")
+                .map { KeyStoreSource(pem: $0, path: path) }
+        } catch {
+            throw TLSError("ssl.keystore.location \(path ?? ""): \(error).")
+        }
+    }
+
+    /// Converts a JKS or JCEKS trust store to a PEM source.
+    func javaTrustAnchors() throws(TLSError) -> KeyStoreSource {
+        do throws(TLSError) {
+            return KeyStoreSource(
+                pem: try JavaKeyStore(bytes, password: password).trustedPEM, path: path)
+        } catch {
+            throw TLSError("ssl.truststore.location \(path ?? ""): \(error).")
         }
     }
 

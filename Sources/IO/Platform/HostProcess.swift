@@ -93,10 +93,16 @@ public enum HostProcess {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// The environment variables that the process was started with.
+    /// Sets an environment variable for the C libraries in this process. Call it only before the first thread starts.
+    public static func setEnvironment(_ name: String, to value: String) {
+        let result = unsafe setenv(name, value, 1)
+        precondition(result == 0, "the environment variable \(name) cannot be set")
+    }
+
+    /// The environment variables of the process.
     public static var environment: [String: String] {
         var variables: [String: String] = [:]
-        // SAFETY: the list is null-terminated, and this program never modifies the environment.
+        // SAFETY: the list is null-terminated, and the environment does not change once threads have started.
         guard var entry = unsafe martlet_environment() else { return variables }
         while let text = unsafe entry.pointee {
             let line = unsafe String(cString: text)

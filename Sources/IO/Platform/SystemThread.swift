@@ -38,6 +38,15 @@ public final class SystemThread: Sendable {
     /// Detaches the thread, so that its resources are released on exit without a `join`.
     public func detach() { _ = pthread_detach(handle) }
 
+    /// Blocks the calling thread for `duration`. Never call it on an event loop.
+    public static func sleep(for duration: Duration) {
+        let (seconds, attoseconds) = max(duration, .zero).components
+        var wanted = timespec(tv_sec: Int(seconds), tv_nsec: Int(attoseconds / 1_000_000_000))
+        var remaining = timespec()
+        // SAFETY: both pointers are valid for the duration of the call.
+        while unsafe nanosleep(&wanted, &remaining) != 0, errno == EINTR { wanted = remaining }
+    }
+
     /// The ID of the calling thread, unique among running threads.
     public static var currentID: UInt { UInt(pthread_self()) }
 

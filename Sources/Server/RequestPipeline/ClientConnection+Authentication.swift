@@ -97,17 +97,66 @@ extension ClientConnection {
     }
 
     /// Processes a SASL token from the client. Call this only while the state machine expects a token.
-    package func received(token: SharedBytes) -> SASLServerAuthenticator.Outcome {
-        guard var login = identity.login,
+    ///
+    /// `completion` runs once, on this loop. It runs later if the token needs Kerberos or unknown signing keys.
+    package func process(
+        token: SharedBytes, completion: @escaping (SASLServerAuthenticator.Outcome) -> Void
+    ) {
+        guard let mechanism = identity.login?.pendingMechanism,
             let authConfig = server.context.node.authConfig.serverConfig(of: server.listener.name)
         else { preconditionFailure("A SASL token arrived on a listener without SASL.") }
+        if mechanism == .gssapi, let kerberos = authConfig.kerberos {
+            return process(token: token, with: kerberos, completion: completion)
+        }
+        let verify = { [self] in
+            let context = server.connectionManager.authenticationContext(of: authConfig)
+            completion(advanceAuthentication { $0.received(token, context, at: $1) })
+        }
+        guard mechanism == .oauthBearer, let keys = authConfig.keys else { return verify() }
+        let resume = LoopBound({ [self] in resumeAfterToken(verify) }, on: connection.loop)
+        isProcessingToken = keys.refreshIfKeyIsUnknown(in: token, at: connection.loop.now) {
+            resume.post { $0() }
+        }
+        if !isProcessingToken { verify() }
+    }
+
+    private func process(
+        token: SharedBytes, with kerberos: KerberosServerConfig,
+        completion: @escaping (SASLServerAuthenticator.Outcome) -> Void
+    ) {
+        let finish = { [self] (result: Result<KerberosServerStep, LoginError>) in
+            // Clients do not retry a failed authentication, so an overloaded node disconnects them instead.
+            if case .failure(let error) = result, error.isRetriable { close() }
+            let (step, wallTime) = (kerberos.step(for: result), connection.loop.wallTime)
+            resumeAfterToken {
+                completion(advanceAuthentication { $0.evaluated(step, wallTime: wallTime, at: $1) })
+            }
+        }
+        let resume = LoopBound(finish, on: connection.loop)
+        isProcessingToken = true
+        kerberosExchange = kerberosExchange ?? kerberos.makeExchange()
+        kerberosExchange?.evaluate(token) { result in resume.post { $0(result) } }
+    }
+
+    private func resumeAfterToken(_ finish: () -> Void) {
+        isProcessingToken = false
+        finish()
+        if !isClosed { updateFlowControl() }
+    }
+
+    /// Passes one event to the SASL state machine and applies the outcome to the connection.
+    private func advanceAuthentication(
+        _ event: (inout SASLServerAuthenticator, Instant) -> SASLServerAuthenticator.Outcome
+    ) -> SASLServerAuthenticator.Outcome {
+        guard var login = identity.login else {
+            preconditionFailure("A SASL token arrived on a listener without SASL.")
+        }
         let isReauthentication = login.isReauthenticating
-        let outcome = login.received(
-            token, server.connectionManager.authenticationContext(of: authConfig),
-            at: connection.loop.now)
+        let outcome = event(&login, connection.loop.now)
         switch outcome {
         case .challenge: identity.login = login
         case .authenticated:
+            kerberosExchange = nil
             identity.login = login
             guard let authenticated = login.identity else {
                 preconditionFailure("An authenticated client must have an identity.")
@@ -124,13 +173,21 @@ extension ClientConnection {
     /// Processes a SASL token that follows SaslHandshake v0. Tokens in both directions have no Kafka header, so a
     /// failure closes the connection without an error message.
     private func process(rawToken token: SharedBytes) {
-        switch received(token: token) {
-        case .challenge(let reply), .authenticated(let reply, _):
-            var writer = ByteWriter(capacity: reply.count + 4)
-            writer.int32(Int32(reply.count))
-            writer.bytes(reply)
-            enqueueOutput(.pieces([.bytes(writer.finish())]))
-        case .rejected: closeAfterAuthenticationDelay {}
+        process(token: token) { [self] outcome in
+            switch outcome {
+            case .challenge(let reply), .authenticated(let reply, _):
+                // As in Kafka, GSSAPI has no final server message without a Kafka header.
+                if case .authenticated = outcome,
+                    identity.login?.mechanismName == SASLMechanism.gssapi.name
+                {
+                    return
+                }
+                var writer = ByteWriter(capacity: reply.count + 4)
+                writer.int32(Int32(reply.count))
+                writer.bytes(reply)
+                enqueueOutput(.pieces([.bytes(writer.finish())]))
+            case .rejected: closeAfterAuthenticationDelay {}
+            }
         }
     }
 

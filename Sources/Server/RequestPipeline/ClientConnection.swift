@@ -94,6 +94,10 @@ package final class ClientConnection: ConnectionHandler {
     package var identity: ClientIdentity
     /// True after authentication has failed. The connection then ignores all further requests.
     private(set) var hasFailedAuthentication = false
+    /// True while a SASL token waits for the Kerberos library or for signing keys. Later requests wait for the result.
+    var isProcessingToken = false
+    /// The GSSAPI exchange in progress, if any.
+    var kerberosExchange: (any ExternalSASLExchange<KerberosServerStep>)?
     /// The ID by which share sessions refer to this connection. Nil until the connection opens a share session.
     package var shareConnectionID: UInt64?
 
@@ -174,7 +178,7 @@ package final class ClientConnection: ConnectionHandler {
     private var canStartRequest: Bool {
         slots.count < Self.inFlightMax && inFlightBytes < Self.inFlightBytesMax
             && connection.unsentByteCount + waitingBytes < Self.unsentMax
-            && connection.loop.now >= mutedUntil && hasResponseMemory
+            && connection.loop.now >= mutedUntil && !isProcessingToken && hasResponseMemory
     }
 
     /// True if the `ResponseBudget` allows this connection to start another request. A connection with few requests in

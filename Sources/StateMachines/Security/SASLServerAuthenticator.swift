@@ -66,6 +66,11 @@ public struct SASLServerAuthenticator: Sendable {
         if case .authenticating = phase { true } else { false }
     }
 
+    /// The mechanism of the attempt in progress, or nil if the server is not waiting for a token.
+    public var pendingMechanism: SASLMechanism? {
+        if case .authenticating(let attempt) = phase { attempt.mechanism } else { nil }
+    }
+
     /// Whether the next frame is a raw SASL token without a request header, as sent after SaslHandshake v0.
     public var awaitsRawToken: Bool {
         if case .authenticating(let attempt) = phase { !attempt.isFramed } else { false }
@@ -156,6 +161,27 @@ public struct SASLServerAuthenticator: Sendable {
     public mutating func received(
         _ token: SharedBytes, _ context: SASLServerContext, at now: Instant
     ) -> Outcome {
+        advance(wallTime: context.now, at: now) { exchange throws(ServerAuthenticationError) in
+            try exchange.received(token, context)
+        }
+    }
+
+    /// Handles the result of a token that was processed outside this state machine, as GSSAPI tokens are. Call this
+    /// only while `awaitsToken` is true.
+    public mutating func evaluated(
+        _ result: Result<SASLServerExchange.Step, ServerAuthenticationError>, wallTime: Timestamp,
+        at now: Instant
+    ) -> Outcome {
+        advance(wallTime: wallTime, at: now) { _ throws(ServerAuthenticationError) in
+            try result.get()
+        }
+    }
+
+    private mutating func advance(
+        wallTime: Timestamp, at now: Instant,
+        evaluate: (inout SASLServerExchange) throws(ServerAuthenticationError) ->
+            SASLServerExchange.Step
+    ) -> Outcome {
         guard case .authenticating(var attempt) = phase else {
             preconditionFailure("a SASL token requires a preceding handshake")
         }
@@ -163,14 +189,13 @@ public struct SASLServerAuthenticator: Sendable {
             if let pendingError = attempt.pendingError {
                 throw ServerAuthenticationError(clientMessage: pendingError, cause: pendingError)
             }
-            let step = try attempt.exchange.received(token, context)
-            switch step {
+            switch try evaluate(&attempt.exchange) {
             case .challenge(let serverMessage):
                 phase = .authenticating(attempt)
                 return .challenge(serverMessage)
             case .authenticated(let identity, let serverMessage):
                 try checkUnchanged(identity)
-                let lifetime = startSession(identity, by: attempt.mechanism, context.now, at: now)
+                let lifetime = startSession(identity, by: attempt.mechanism, wallTime, at: now)
                 return .authenticated(serverMessage: serverMessage, lifetime: lifetime)
             }
         } catch {

@@ -2,18 +2,16 @@
 
 #include <re2/re2.h>
 
-#include <vector>
-
 struct cre2_pattern {
     RE2 regex;
 
     cre2_pattern(re2::StringPiece text, const RE2::Options &options) : regex(text, options) {}
 };
 
-cre2_pattern *cre2_make(const char *text, size_t length, int64_t memory, int captures) {
+cre2_pattern *cre2_make(const char *text, size_t length, int64_t memory) {
     RE2::Options options;
     options.set_log_errors(false);
-    options.set_never_capture(!captures);
+    options.set_never_capture(true);
     options.set_max_mem(memory);
     return new cre2_pattern(re2::StringPiece(text, length), options);
 }
@@ -28,21 +26,4 @@ int32_t cre2_size(const cre2_pattern *pattern) { return pattern->regex.ProgramSi
 
 int32_t cre2_matches(const cre2_pattern *pattern, const char *text, size_t length) {
     return RE2::FullMatch(re2::StringPiece(text, length), pattern->regex) ? 1 : 0;
-}
-
-int32_t cre2_group_count(const cre2_pattern *pattern) {
-    return pattern->regex.NumberOfCapturingGroups();
-}
-
-int32_t cre2_groups(
-    const cre2_pattern *pattern, const char *text, size_t length, int32_t *bounds, int32_t count) {
-    std::vector<re2::StringPiece> found(count);
-    re2::StringPiece whole(text, length);
-    if (!pattern->regex.Match(whole, 0, length, RE2::ANCHOR_BOTH, found.data(), count)) return 0;
-    for (int32_t i = 0; i < count; i++) {
-        bool participated = found[i].data() != nullptr;
-        bounds[2 * i] = participated ? found[i].data() - text : -1;
-        bounds[2 * i + 1] = participated ? bounds[2 * i] + found[i].size() : -1;
-    }
-    return 1;
 }

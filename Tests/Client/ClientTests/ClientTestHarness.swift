@@ -154,6 +154,7 @@ struct ClientTestHarness {
             offsetFetchErrors[operationID] = error
         case .acknowledged(let outcome): outcomes += Self.lines(outcome)
         case .shareCommitted(let operationID, let outcomes): shareCommits[operationID] = outcomes
+        case .requestSASLToken(_, _, let host): notifications.append("SASL token for \(host)")
         case .left: notifications.append("left")
         }
     }

@@ -217,7 +217,7 @@ struct NodeConfigurationTests {
             .contains("listener.security.protocol.map"))
     }
 
-    @Test func `a SASL listener with the default Kerberos mechanism is rejected`() throws {
+    @Test func `a SASL listener with the default GSSAPI and no keytab is rejected`() throws {
         #expect(
             try rejectedSettings(
                 "listeners=SASL_SSL://:9092,CONTROLLER://:9093",

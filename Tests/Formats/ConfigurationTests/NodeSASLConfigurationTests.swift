@@ -59,17 +59,17 @@ struct NodeSASLConfigurationTests {
     }
 
     @Test func `an unsupported SASL mechanism only warns if a supported one is enabled`() throws {
-        let node = try parse(["sasl.enabled.mechanisms=PLAIN,GSSAPI"]).get()
+        let node = try parse(["sasl.enabled.mechanisms=PLAIN,OTHER"]).get()
         #expect(node.settings.mechanisms(of: "SASL") == [.plain])
-        #expect(node.warnings.contains { $0.reason.contains("ignores GSSAPI") })
+        #expect(node.warnings.contains { $0.reason.contains("ignores OTHER") })
     }
 
-    @Test func `unsupported or disabled SASL mechanisms are rejected, including default GSSAPI`()
+    @Test func `unsupported or disabled SASL mechanisms are rejected, as is GSSAPI by default`()
         throws
     {
         #expect(try rejectedSettings("-sasl.enabled.mechanisms") == ["sasl.enabled.mechanisms"])
         #expect(
-            try rejectedSettings("sasl.enabled.mechanisms=GSSAPI,OTHER") == [
+            try rejectedSettings("sasl.enabled.mechanisms=NTLM,OTHER") == [
                 "sasl.enabled.mechanisms"
             ])
         #expect(
@@ -90,7 +90,7 @@ struct NodeSASLConfigurationTests {
         #expect(try rejectedSettings(module + "=Plain required user_n=secret;") == [module])
     }
 
-    @Test func `OAUTHBEARER requires a JWKS file, an issuer and an audience unless unsecured`()
+    @Test func `OAUTHBEARER requires a JWKS URL, an issuer and an audience unless unsecured`()
         throws
     {
         let tokens = "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER"
@@ -101,7 +101,7 @@ struct NodeSASLConfigurationTests {
         #expect(try rejectedSettings(tokens) == [keys])
         #expect(try rejectedSettings(tokens, keys + "=file:///keys") == [issuer, audience])
         #expect(
-            try rejectedSettings(tokens, keys + "=https://id", issuer + "=i", audience + "=a") == [
+            try rejectedSettings(tokens, keys + "=ftp://id", issuer + "=i", audience + "=a") == [
                 keys
             ])
         #expect(
@@ -112,6 +112,22 @@ struct NodeSASLConfigurationTests {
                 tokens,
                 "listener.name.sasl.oauthbearer.sasl.jaas.config=Bearer required "
                     + "unsecuredValidatorAllowableClockSkewMs=0;") == [])
+    }
+
+    @Test func `GSSAPI requires a keytab, and a principal and service name between nodes`() throws {
+        let enabled = "sasl.enabled.mechanisms=PLAIN,GSSAPI"
+        let between = "sasl.mechanism.inter.broker.protocol=GSSAPI"
+        let (module, service) = (
+            "listener.name.sasl.gssapi.sasl.jaas.config", "sasl.kerberos.service.name"
+        )
+        let keytab = module + "=Krb5LoginModule required useKeyTab=true keyTab=/k"
+        #expect(try rejectedSettings(enabled) == [module])
+        #expect(try rejectedSettings(enabled, keytab + ";") == [])
+        #expect(try rejectedSettings(enabled, between, keytab + ";") == [module])
+        #expect(try rejectedSettings(enabled, between, keytab + " principal=p;") == [service])
+        let named = keytab + " principal=p serviceName=a;"
+        #expect(try rejectedSettings(enabled, between, named) == [])
+        #expect(try rejectedSettings(enabled, between, named, service + "=b") == [service])
     }
 
     @Test func `callback handler classes other than Kafka's OAUTHBEARER handlers are rejected`()

@@ -59,11 +59,11 @@ struct TLSContextTests {
         }
     }
 
-    @Test func `a JKS store or a wrong store type is rejected with a remedy in the error`() throws {
+    @Test func `a truncated JKS store or a wrong store type is rejected with a remedy`() throws {
         try certificates.run("printf '\\376\\355\\376\\355\\000\\000' > old.jks")
         let message = loadError(
             certificates.settings(.pkcs12File("\(certificates.path)/old.jks", password: "x")))
-        #expect(message.contains("keytool -importkeystore"))
+        #expect(message.contains("Restore it from a backup"))
         let text = certificates.settings(.pkcs12File("\(certificates.path)/ca.pem", password: "x"))
         #expect(loadError(text).contains("is in PEM format"))
     }

@@ -27,6 +27,11 @@ struct PrincipalMappingTests {
         #expect(try name("") == nil)
     }
 
+    @Test func `a rule that exceeds the match limit does not fall through to the next rule`() throws
+    {
+        #expect(try name("RULE:(a|aa)+/x/,DEFAULT", String(repeating: "a", count: 60) + "!") == nil)
+    }
+
     @Test(arguments: [
         "rule", "RULE:a", "RULE:a/b", "RULE:a/b/X", "RULE:(/b/", "DEFAULTS", "RULE:a\\",
     ])

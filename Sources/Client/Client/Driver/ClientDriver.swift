@@ -16,6 +16,8 @@ public final class ClientDriver {
     /// The error from creating the TLS context, if any. Every connection attempt fails with this error.
     private let tlsError: TLSError?
     private var connections: [ConnectionID: ConnectionEventForwarder] = [:]
+    /// The token sources of the connections that are authenticating with Kerberos or a token endpoint.
+    var tokenExchanges: [ConnectionID: any ExternalSASLExchange<SASLClientToken>] = [:]
     private var callCompletions: [CallID: (Result<CallResponse, ClientError>) -> Void] = [:]
     private var timer: (id: TimerID, deadline: Instant)?
     private var isAdvanceDue = false
@@ -249,7 +251,10 @@ extension ClientDriver {
             case .connect(let id, let address): connect(id, address)
             case .send(let id, let frame):
                 connections[id]?.connection?.send([.bytes(frame)])
+            case .requestSASLToken(let id, let request, let host):
+                requestToken(request, for: id, host: host)
             case .close(let id):
+                tokenExchanges[id] = nil
                 connections.removeValue(forKey: id)?.connection?.close(discarding: true)
             case .responded(let id, let response):
                 callCompletions.removeValue(forKey: id)?(.success(response))
@@ -351,6 +356,7 @@ extension ClientDriver {
 
     fileprivate func closed(_ id: ConnectionID, because reason: String) {
         connections[id] = nil
+        tokenExchanges[id] = nil
         core.closed(id, because: reason, now: now)
         scheduleAdvance()
     }

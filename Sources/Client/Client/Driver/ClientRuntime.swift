@@ -7,10 +7,16 @@ public struct ClientRuntime: Sendable {
     public let loop: any EventLoop
     public let transport: any Transport
     public let entropy: any RandomSource
+    /// The source of Kerberos tickets and OAuth tokens. Only `ClientCredentials.external` needs it.
+    public let identityProvider: (any IdentityProvider)?
 
-    public init(loop: any EventLoop, transport: any Transport, entropy: any RandomSource) {
+    public init(
+        loop: any EventLoop, transport: any Transport, entropy: any RandomSource,
+        identityProvider: (any IdentityProvider)? = nil
+    ) {
         self.loop = loop
         self.transport = transport
         self.entropy = entropy
+        self.identityProvider = identityProvider
     }
 }

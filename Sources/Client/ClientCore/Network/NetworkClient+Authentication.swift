@@ -51,6 +51,10 @@ extension NetworkClient {
             switch step {
             case .send(let next):
                 send(next, of: authenticator, .saslAuthenticate, index, on: id, now: now)
+            case .requestToken(let request):
+                connections[index].authenticator = authenticator
+                effects.append(
+                    .requestSASLToken(id, request, host: connections[index].address.host))
             case .authenticated(let renewal):
                 connections[index].authenticator = nil
                 connections[index].reauthenticationTime = renewal.map { now + $0 } ?? .distantFuture
@@ -59,6 +63,30 @@ extension NetworkClient {
         } catch {
             handleAuthenticationFailure(index, error, now: now)
         }
+    }
+
+    /// Sends a token from Kerberos or a token endpoint, unless the connection has closed in the meantime.
+    mutating func sendExternalToken(
+        _ token: SharedBytes, isLast: Bool, on id: ConnectionID, now: Instant
+    ) {
+        guard let index = indexByConnection[id],
+            var authenticator = connections[index].authenticator
+        else { return }
+        do throws(ClientAuthenticationError) {
+            let frame = try authenticator.resume(
+                with: token, isLast: isLast, next: connections[index].takeCorrelationID())
+            send(frame, of: authenticator, .saslAuthenticate, index, on: id, now: now)
+        } catch {
+            handleAuthenticationFailure(index, error, now: now)
+        }
+    }
+
+    mutating func externalTokenFailed(
+        _ cause: String, isRetriable: Bool, on id: ConnectionID, now: Instant
+    ) {
+        guard let index = indexByConnection[id] else { return }
+        guard !isRetriable else { return disconnect(index, because: cause, now: now) }
+        handleAuthenticationFailure(index, ClientAuthenticationError(cause), now: now)
     }
 
     private mutating func handleAuthenticationFailure(

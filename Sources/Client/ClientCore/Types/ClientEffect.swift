@@ -1,5 +1,6 @@
 public import Bytes
 public import Model
+public import SASL
 
 /// An action that the driver must perform for `ClientStateMachine`. The driver performs effects in order.
 public enum ClientEffect: Sendable {
@@ -7,6 +8,8 @@ public enum ClientEffect: Sendable {
     case connect(ConnectionID, ServerAddress)
     case send(ConnectionID, SharedBytes)
     case close(ConnectionID)
+    /// The driver must get a SASL token for the server `host`, and call `saslTokenProduced` or `saslTokenFailed`.
+    case requestSASLToken(ConnectionID, SASLTokenRequest, host: String)
     // Notifications to the application.
     case responded(CallID, CallResponse)
     case failed(CallID, ClientError)

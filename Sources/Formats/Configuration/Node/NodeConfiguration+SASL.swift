@@ -22,6 +22,7 @@ extension NodeConfiguration {
 
 extension NodeConfiguration.NodeConfigurationParser {
     private static let mechanisms = SASLMechanism.all.map(\.name).joined(separator: ", ")
+    private static let urlSchemes = "an https://, http:// or file:/// URL"
 
     /// The listeners used between nodes: the inter-broker listener (on brokers) and the first controller listener.
     var nodeListeners: [String] {
@@ -65,13 +66,10 @@ extension NodeConfiguration.NodeConfigurationParser {
         }
         let unsupported = names.filter { SASLMechanism(name: $0) == nil }
         if unsupported.count == names.count, let name = unsupported.first {
-            let isDefault = name == "GSSAPI" && settings.explicitValue(setting) == nil
             reject(
                 setting,
                 allowed: "one or more of \(Self.mechanisms) for the listener \(listener); "
-                    + (isDefault
-                        ? "its default, GSSAPI, is Kerberos, which is not supported"
-                        : "\(name) is not supported"))
+                    + "\(name) is not supported")
             return
         }
         if !unsupported.isEmpty {
@@ -85,6 +83,7 @@ extension NodeConfiguration.NodeConfigurationParser {
             case .plain: checkPasswords(of: listener)
             case .scram: continue
             case .oauthBearer: checkTokens(of: listener)
+            case .gssapi: checkKeytab(of: listener)
             }
         }
     }
@@ -124,6 +123,23 @@ extension NodeConfiguration.NodeConfigurationParser {
                 + "user_ann=\"…\"; with the password of each SASL/PLAIN user")
     }
 
+    private mutating func checkKeytab(of listener: String) {
+        guard let options = options(of: listener, by: .gssapi),
+            !KerberosLogin(options: options).usesKeytab
+        else { return }
+        let setting = "sasl.enabled.mechanisms"
+        guard settings.text(setting, of: listener) != "GSSAPI" || !options.isEmpty else {
+            return reject(
+                setting,
+                allowed: "one or more of \(Self.mechanisms) for the listener \(listener). GSSAPI, "
+                    + "the default, needs a keytab in \(jaasName(listener, .gssapi))")
+        }
+        reject(
+            jaasName(listener, .gssapi),
+            allowed: "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true "
+                + "keyTab=\"…\" principal=\"kafka/host@REALM\";")
+    }
+
     private mutating func checkTokens(of listener: String) {
         func value(_ name: String) -> String {
             settings.text("sasl.oauthbearer.\(name)", of: listener, by: .oauthBearer) ?? ""
@@ -136,17 +152,13 @@ extension NodeConfiguration.NodeConfigurationParser {
             }
             reject(
                 "sasl.oauthbearer.jwks.endpoint.url",
-                allowed: "file:///… with the token issuer's JWKS for the listener "
+                allowed: "the URL of the token issuer's JWKS for the listener "
                     + "\(listener); or, for development, an option unsecuredValidator… in "
                     + jaasName(listener, .oauthBearer))
             return
         }
-        if !keys.hasPrefix("file:///") {
-            reject(
-                "sasl.oauthbearer.jwks.endpoint.url",
-                allowed:
-                    "a file:///… URL. Download the JWKS to a file, which is reloaded when it changes"
-            )
+        if !keys.hasPrefix("file:///"), !keys.isHTTPURL {
+            reject("sasl.oauthbearer.jwks.endpoint.url", allowed: Self.urlSchemes)
         }
         if value("expected.issuer").isEmpty, value("allow.unverified.issuer") != "true" {
             reject(
@@ -179,6 +191,13 @@ extension NodeConfiguration.NodeConfigurationParser {
                     + "\(listener); \(name) is not supported")
             return
         }
+        if mechanism == .gssapi, settings.text("sasl.jaas.config", of: listener, by: .gssapi) == nil
+        {
+            return reject(
+                setting,
+                allowed: "one of \(Self.mechanisms) for the listener \(listener). GSSAPI, the "
+                    + "default, needs a keytab in \(jaasName(listener, .gssapi))")
+        }
         let isBound = listeners.contains { $0.listener == listener }
         guard !wasRejected("sasl.enabled.mechanisms") else { return }
         if isBound, !settings.mechanisms(of: listener).contains(mechanism) {
@@ -188,6 +207,14 @@ extension NodeConfiguration.NodeConfigurationParser {
             return
         }
         guard let options = options(of: listener, by: mechanism) else { return }
+        do throws(ConfigError) {
+            guard try settings.externalLogin(of: listener, by: mechanism) == nil else { return }
+        } catch {
+            let isJAAS = error.name == "sasl.jaas.config"
+            let name = isJAAS ? jaasName(listener, mechanism) : error.name
+            guard !wasRejected(name) else { return }
+            return problems.append(ConfigError(name, value: error.value, allowed: error.allowed))
+        }
         guard mechanism != .oauthBearer else { return checkInterNodeToken(on: listener, options) }
         for option in ["username", "password"]
         where options[Identifier(option), default: ""].isEmpty {
@@ -208,7 +235,7 @@ extension NodeConfiguration.NodeConfigurationParser {
         guard source.isEmpty, !options["unsecuredLoginStringClaim_sub", default: ""].isEmpty else {
             reject(
                 setting,
-                allowed: "file:///… with this node's token for the listener "
+                allowed: "\(Self.urlSchemes) for this node's token on the listener "
                     + "\(listener)")
             return
         }

@@ -8,6 +8,7 @@ extension TLSSettings {
         self.init()
         let reader = TLSSettingsReader(text: text)
         keyStore = try reader.readKeyStore()
+        if case .pkcs12File = keyStore { keyPassword = reader.value("ssl.key.password") }
         trustStore = try reader.readTrustStore()
         let wanted = reader.value("ssl.client.auth") ?? "none"
         guard let clientCertificate = ClientCertificate(rawValue: wanted) else {
@@ -50,8 +51,8 @@ private struct TLSSettingsReader {
 
     private func format(_ name: String) throws(ConfigError) -> String {
         let format = (value(name) ?? "JKS").uppercased()
-        guard ["PEM", "PKCS12", "JKS"].contains(format) else {
-            throw ConfigError(name, value: format, allowed: "PEM, PKCS12 or JKS")
+        guard ["PEM", "PKCS12", "JKS", "JCEKS"].contains(format) else {
+            throw ConfigError(name, value: format, allowed: "PEM, PKCS12, JKS or JCEKS")
         }
         return format
     }

@@ -13,6 +13,9 @@ public struct JAASConfigFile: Hashable, Sendable {
         public let description = "the file has no section of the form Name { … };"
     }
 
+    /// The first login module of the section `KafkaClient`, which applies to clients without `sasl.jaas.config`.
+    public var clientModule: LoginModule? { sections["KafkaClient"]?.first }
+
     public init(parsing text: String) throws(ParseError) {
         var parser = LoginModule.Parser(text, isFile: true)
         var sections: [String: [LoginModule]] = [:]
@@ -54,6 +57,7 @@ extension Properties {
             case "PlainLoginModule": ["plain"]
             case "ScramLoginModule": ["scram-sha-256", "scram-sha-512"]
             case "OAuthBearerLoginModule": ["oauthbearer"]
+            case "Krb5LoginModule": ["gssapi"]
             default: []
             }
         let setting = "sasl.jaas.config"

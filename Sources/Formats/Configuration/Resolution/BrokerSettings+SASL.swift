@@ -34,6 +34,16 @@ extension BrokerSettings {
         }
     }
 
+    /// Returns the Kerberos login or the OAuth token endpoint with which this node authenticates to other nodes on a
+    /// listener, or nil if it uses neither.
+    public func externalLogin(
+        of listener: String, by mechanism: SASLMechanism
+    ) throws(ConfigError) -> ExternalLogin? {
+        try ExternalLogin(mechanism, options: loginOptions(of: listener, by: mechanism) ?? [:]) {
+            Settings.broker($0) == nil ? explicitValue($0) : text($0, of: listener, by: mechanism)
+        }
+    }
+
     /// Returns the SASL/PLAIN passwords of a listener by user name, from JAAS options such as `user_ann="secret"`.
     public func passwords(of listener: String) -> [Identifier: String] {
         var passwords: [Identifier: String] = [:]

@@ -22,18 +22,20 @@ enum SaslAuthenticateHandler {
             context.respond(response)
             return
         }
-        switch connection.received(token: request.authBytes) {
-        case .challenge(let token):
-            response.authBytes = token
-            context.respond(response)
-        case .authenticated(let token, let lifetime):
-            response.authBytes = token
-            response.sessionLifetimeMs = lifetime.inMilliseconds
-            context.respond(response)
-        case .rejected(let message, _):
-            response.errorCode = .saslAuthenticationFailed
-            response.errorMessage = message
-            connection.closeAfterAuthenticationDelay { context.respond(response) }
+        connection.process(token: request.authBytes) { outcome in
+            switch outcome {
+            case .challenge(let token):
+                response.authBytes = token
+                context.respond(response)
+            case .authenticated(let token, let lifetime):
+                response.authBytes = token
+                response.sessionLifetimeMs = lifetime.inMilliseconds
+                context.respond(response)
+            case .rejected(let message, _):
+                response.errorCode = .saslAuthenticationFailed
+                response.errorMessage = message
+                connection.closeAfterAuthenticationDelay { context.respond(response) }
+            }
         }
     }
 }

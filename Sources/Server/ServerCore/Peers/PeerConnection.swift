@@ -61,6 +61,8 @@ public final class PeerConnection {
     }
     /// The time at which the connection must re-authenticate.
     private var reauthenticateAt = Instant.distantFuture
+    /// The source of the SASL tokens while the connection authenticates with Kerberos or a token endpoint.
+    private var tokenExchange: (any ExternalSASLExchange<SASLClientToken>)?
     private var state = State.idle
     private var setupTimer: TimerID?
     private var secondAttempt: (connection: any Connection, began: Instant, correlationID: Int32)?
@@ -71,20 +73,6 @@ public final class PeerConnection {
     private var roundTripTime = Duration.zero
     private var waiting: [PeerRequest] = []
     private var nextCorrelationID: Int32 = 0
-
-    private struct PeerRequest {
-        let correlationID: Int32
-        let key: ApiKey
-        let versions: ClosedRange<Int16>
-        /// The caller's timeout, before backoff.
-        let timeout: Duration
-        var timer: TimerID
-        let encode: (Int16) throws(EncodeError) -> SharedBytes
-        let finish: (Result<SharedBytes, PeerError>, Int16) -> Void
-        /// The API version in which the request was sent, or nil while it is queued.
-        var sentVersion: Int16?
-        var sentAt = Instant.zero
-    }
 
     public init(
         host: String, port: UInt16, clientID: Identifier, loop: any EventLoop,
@@ -169,7 +157,7 @@ public final class PeerConnection {
         // The requests that were already sent are at the front of the list.
         var index = (waiting.lastIndex { $0.sentVersion != nil } ?? -1) + 1
         while index < waiting.count {
-            switch Self.frame(of: waiting[index], offered) {
+            switch waiting[index].frame(for: offered) {
             case .success(let (frame, version)):
                 waiting[index].sentVersion = version
                 waiting[index].sentAt = loop.now
@@ -183,20 +171,6 @@ public final class PeerConnection {
         for (request, error) in failures {
             loop.cancelTimer(request.timer)
             request.finish(.failure(error), request.versions.lowerBound)
-        }
-    }
-
-    private static func frame(
-        of request: PeerRequest, _ offered: PeerAPIVersions
-    ) -> Result<(SharedBytes, Int16), PeerError> {
-        guard let version = offered.latestUsableVersion(of: request.versions, for: request.key)
-        else {
-            return .failure(.unsupportedVersion(request.key))
-        }
-        do throws(EncodeError) {
-            return .success((try request.encode(version), version))
-        } catch {
-            return .failure(.unencodable(error))
         }
     }
 
@@ -293,6 +267,7 @@ public final class PeerConnection {
     private func endSetup() {
         if let setupTimer { loop.cancelTimer(setupTimer) }
         setupTimer = nil
+        tokenExchange = nil
         endSecondAttempt()
     }
 
@@ -430,10 +405,40 @@ extension PeerConnection: ConnectionHandler {
             case .send(let next):
                 state = .authenticating(connection, offered, login)
                 connection.send([.bytes(next)])
+            case .requestToken(let request):
+                state = .authenticating(connection, offered, login)
+                try requestToken(request)
             case .authenticated(let renewal):
                 reauthenticateAt = renewal.map { loop.now + $0 } ?? .distantFuture
                 opened(connection, offered)
             }
+        } catch {
+            failAuthentication(error)
+        }
+    }
+
+    private func requestToken(_ request: SASLTokenRequest) throws(ClientAuthenticationError) {
+        if request.challenge == nil {
+            tokenExchange = try security.login?.makeExchange(request.login, host: host)
+        }
+        guard let exchange = tokenExchange else { return }
+        let peer = LoopBound(self, on: loop)
+        exchange.evaluate(request.challenge ?? .empty) { [weak exchange] result in
+            peer.post { [exchange] peer in
+                // The connection may have closed, and another may be authenticating.
+                if let exchange, peer.tokenExchange === exchange { peer.sendToken(result) }
+            }
+        }
+    }
+
+    private func sendToken(_ result: Result<SASLClientToken, LoginError>) {
+        guard case .authenticating(let connection, let offered, var login) = state else { return }
+        do throws(ClientAuthenticationError) {
+            let token = try result.mapError { ClientAuthenticationError($0.description) }.get()
+            let frame = try login.resume(
+                with: token.bytes, isLast: token.isLast, next: takeCorrelationID())
+            state = .authenticating(connection, offered, login)
+            connection.send([.bytes(frame)])
         } catch {
             failAuthentication(error)
         }

@@ -1,13 +1,13 @@
 internal import Bytes
-public import Model
+internal import Model
 internal import Ports
-public import SASL
+internal import SASL
 internal import Synchronization
 internal import Telemetry
 
 /// A JWKS file with the keys that verify OAuth tokens, shared by all event loops. Issuers rotate their keys, so
 /// authentication reloads the file, at most once per `reloadInterval`.
-public final class JWKSFile: Sendable {
+final class JWKSFile: JWKSSource {
     /// The minimum interval between reloads.
     static let reloadInterval = Duration.seconds(5)
 
@@ -35,7 +35,7 @@ public final class JWKSFile: Sendable {
     var loadError: String? { state.withLock { $0.loadError } }
 
     /// Returns the current keys. If a reload fails, the previous keys stay in use.
-    public func keys(at now: Instant) -> JWKS {
+    func keys(at now: Instant) -> JWKS {
         let (keys, newError) = state.withLock { state -> (JWKS, String?) in
             if let readAt = state.readAt, now - readAt < Self.reloadInterval {
                 return (state.keys, nil)

@@ -10,8 +10,32 @@ public final class NodeAuthConfig: Sendable {
     /// The SASL server configuration of one listener.
     public struct ListenerAuthConfig: Sendable {
         public let saslSettings: SASLListenerConfig
-        /// The JWKS file for verifying OAuth tokens. Nil if the listener does not accept signed tokens.
-        public let keys: JWKSFile?
+        /// The keys for verifying OAuth tokens. Nil if the listener does not accept signed tokens.
+        public private(set) var keys: (any JWKSSource)?
+        /// The keytab and mapping rules. Nil if the listener does not enable GSSAPI.
+        public private(set) var kerberos: KerberosServerConfig?
+        /// The reason why the JWKS source or the keytab is unusable, or nil if both are usable.
+        private(set) var loadError: String?
+
+        /// Reads the listener's settings, its JWKS file and its keytab. May block on disk I/O.
+        init(_ settings: BrokerSettings, listener: String, _ world: NodeEnvironment, _ log: Log) {
+            saslSettings = SASLListenerConfig(settings, listener: listener)
+            let url = settings.jwksURL(of: listener) ?? ""
+            if let path = BrokerSettings.path(ofURL: url) {
+                let file = JWKSFile(path, world.fileSystem, log)
+                (keys, loadError) = (file, file.loadError)
+            }
+            do throws(LoginError) {
+                if url.isHTTPURL {
+                    keys = try JWKSEndpoint(url: url, settings, listener: listener, world, log)
+                }
+                if saslSettings.mechanisms.contains(.gssapi) {
+                    kerberos = try KerberosServerConfig(settings, listener: listener, world)
+                }
+            } catch {
+                loadError = error.description
+            }
+        }
     }
 
     private let inbound: [String: ListenerAuthConfig]
@@ -28,9 +52,7 @@ public final class NodeAuthConfig: Sendable {
         for listener in configuration.brokerListeners + configuration.controllerListeners
         where listener.securityProtocol.usesSASL {
             let name = listener.listener
-            let keys = settings.jwksPath(of: name).map { JWKSFile($0, world.fileSystem, log) }
-            inbound[name] = ListenerAuthConfig(
-                saslSettings: SASLListenerConfig(settings, listener: name), keys: keys)
+            inbound[name] = ListenerAuthConfig(settings, listener: name, world, log)
         }
         for listener in configuration.nodeListeners
         where configuration.securityProtocols[listener]?.usesSASL == true {
@@ -58,11 +80,18 @@ public final class NodeAuthConfig: Sendable {
         }
     }
 
-    /// The error of the first listener whose JWKS file cannot be loaded, or nil if there is none.
+    /// The error of the first listener whose keys, keytab or token endpoint are unusable, or nil if there is none.
     public var loadError: String? {
         for (listener, authConfig) in inbound.sorted(by: { $0.key < $1.key }) {
-            if let loadError = authConfig.keys?.loadError {
+            if let loadError = authConfig.loadError {
                 return "listener \(listener): \(loadError)"
+            }
+        }
+        for (listener, login) in outbound.sorted(by: { $0.key < $1.key }) {
+            do throws(LoginError) {
+                try login.checkTokenEndpoint()
+            } catch {
+                return "listener \(listener): \(error)"
             }
         }
         return nil
@@ -118,11 +147,10 @@ extension JWTValidationRules {
 }
 
 extension BrokerSettings {
-    /// Returns the path of the listener's JWKS file, or nil if it does not verify signed OAuth tokens.
-    fileprivate func jwksPath(of listener: String) -> String? {
+    /// Returns the URL of the listener's JWKS, or nil if it does not verify signed OAuth tokens.
+    fileprivate func jwksURL(of listener: String) -> String? {
         guard mechanisms(of: listener).contains(.oauthBearer) else { return nil }
         return text("sasl.oauthbearer.jwks.endpoint.url", of: listener, by: .oauthBearer)
-            .flatMap { Self.path(ofURL: $0) }
     }
 
     /// Returns the path of a `file:///` URL, or nil for any other URL.

@@ -10,6 +10,8 @@ final class SASLClientConfig: Sendable {
     private let options: [Identifier: String]
     /// The path of the OAuth token file. Tokens expire, so the node reads the file for every authentication.
     private let tokenPath: String?
+    /// The Kerberos login or token endpoint, or nil if the node has its credentials itself.
+    private let externalLogin: Result<ExternalLogin?, ConfigError>
     private let world: NodeEnvironment
     private let log: Log
 
@@ -26,6 +28,9 @@ final class SASLClientConfig: Sendable {
             ? settings.text(
                 "sasl.oauthbearer.token.endpoint.url", of: listener, by: mechanism
             ).flatMap { BrokerSettings.path(ofURL: $0) } : nil
+        externalLogin = Result { () throws(ConfigError) in
+            try settings.externalLogin(of: listener, by: mechanism)
+        }
         self.world = world
         self.log = log
     }
@@ -37,13 +42,39 @@ final class SASLClientConfig: Sendable {
     ) throws(ClientAuthenticationError) -> SASLClientAuthenticator {
         let credentials: ClientCredentials
         do throws(ClientCredentials.InvalidOption) {
-            credentials = try ClientCredentials(mechanism, options: options, token: try token())
+            credentials = try self.credentials()
         } catch {
             throw ClientAuthenticationError(error.description)
         }
         return try SASLClientAuthenticator(
             credentials, clientID: clientID, offered: offered,
             nonce: SASLNonce.make { world.entropy.next() }, now: loop.wallTime)
+    }
+
+    private func credentials() throws(ClientCredentials.InvalidOption) -> ClientCredentials {
+        switch externalLogin {
+        case .failure(let error): throw ClientCredentials.InvalidOption(error.description)
+        case .success(let login?): return .external(login)
+        case .success(nil):
+            return try ClientCredentials(mechanism, options: options, token: try token())
+        }
+    }
+
+    /// Throws if the node may not contact its token endpoint.
+    func checkTokenEndpoint() throws(LoginError) {
+        guard case .success(.oauth(let endpoint)?) = externalLogin else { return }
+        try world.requireIdentityProvider().checkAllowed(oauthURL: endpoint.url)
+    }
+
+    /// Starts the exchange that produces the tokens of an external login for the node at `host`.
+    func makeExchange(
+        _ login: ExternalLogin, host: String
+    ) throws(ClientAuthenticationError) -> any ExternalSASLExchange<SASLClientToken> {
+        do throws(LoginError) {
+            return try world.requireIdentityProvider().makeClientExchange(login, host: host)
+        } catch {
+            throw ClientAuthenticationError(error.description)
+        }
     }
 
     private func token() throws(ClientCredentials.InvalidOption) -> String? {
@@ -62,7 +93,7 @@ final class SASLClientConfig: Sendable {
             .error, "peerAuthenticationFailed", peer: address,
             [
                 "peer": address, "mechanism": mechanism.name,
-                "user": options["username"] ?? "", "cause": failure,
+                "user": options["username"] ?? options["principal"] ?? "", "cause": failure,
             ])
     }
 }

@@ -11,18 +11,7 @@ struct SSLPrincipalMapper: Sendable {
 
     private enum Rule {
         case identity
-        case rewrite(CapturingPattern, [ReplacementPart], LetterCase)
-    }
-
-    private enum ReplacementPart {
-        case text(String)
-        case group(Int)
-    }
-
-    private enum LetterCase {
-        case unchanged
-        case lower
-        case upper
+        case rewrite(CapturingPattern, Replacement, LetterCase)
     }
 
     private var rules: [Rule] = []
@@ -60,16 +49,10 @@ struct SSLPrincipalMapper: Sendable {
         guard let pattern = consumeField(&rest), let replacement = consumeField(&rest) else {
             throw invalidRulesError(of: text)
         }
-        var letterCase = LetterCase.unchanged
-        if let letter = rest.first, letter == "L" || letter == "U" {
-            letterCase = letter == "L" ? .lower : .upper
-            rest = rest.dropFirst()
-        }
+        let letterCase = LetterCase(consuming: &rest)
         do throws(PatternError) {
             let compiled = try CapturingPattern(pattern)
-            return .rewrite(
-                compiled, parseReplacement(of: replacement, groupCount: compiled.groupCount),
-                letterCase)
+            return .rewrite(compiled, Replacement(replacement, for: compiled), letterCase)
         } catch {
             throw invalidRulesError(of: text, "; \(pattern): \(error)")
         }
@@ -88,57 +71,19 @@ struct SSLPrincipalMapper: Sendable {
         return String(rest[..<end])
     }
 
-    /// Parses a replacement in Java's syntax: `$1` refers to a capture group, and a backslash escapes the next
-    /// character. A reference to a group that does not exist is literal text.
-    private static func parseReplacement(of replacement: String, groupCount: Int)
-        -> [ReplacementPart]
-    {
-        var parts: [ReplacementPart] = []
-        var text = ""
-        var rest = replacement[...]
-        while let letter = rest.popFirst() {
-            if letter == "\\", let next = rest.popFirst() {
-                text.append(next)
-            } else if letter == "$", let group = group(&rest, groupCount) {
-                parts += [.text(text), .group(group)]
-                text = ""
-            } else {
-                text.append(letter)
-            }
-        }
-        return parts + [.text(text)]
-    }
-
-    /// Consumes the longest run of digits that forms a valid capture group number, and returns that number.
-    private static func group(_ rest: inout Substring, _ groupCount: Int) -> Int? {
-        var found: Int?
-        while let digit = rest.first?.wholeNumberValue {
-            let number = (found ?? 0) * 10 + digit
-            guard number <= groupCount else { break }
-            found = number
-            rest = rest.dropFirst()
-        }
-        return found
-    }
-
-    /// Returns the user name for a certificate subject, or nil if no rule matches.
+    /// Returns the user name for a certificate subject. Returns nil if no rule matches, or if a rule exceeds the match
+    /// limit, because a later rule could then assign the wrong name.
     func name(for subject: String) -> String? {
         for rule in rules {
-            switch rule {
-            case .identity: return subject
-            case .rewrite(let pattern, let parts, let letterCase):
-                guard let groups = pattern.groups(in: subject) else { continue }
-                let name = parts.map { piece in
-                    switch piece {
-                    case .text(let text): text
-                    case .group(let group): groups[group]
-                    }
-                }.joined()
-                return switch letterCase {
-                case .unchanged: name
-                case .lower: name.lowercased()
-                case .upper: name.uppercased()
-                }
+            guard case .rewrite(let pattern, let replacement, let letterCase) = rule else {
+                return subject
+            }
+            do throws(PatternError) {
+                guard try pattern.matches(subject) else { continue }
+                return letterCase.apply(
+                    to: try pattern.replacing(in: subject, with: replacement, all: true))
+            } catch {
+                return nil
             }
         }
         return nil

@@ -44,6 +44,20 @@ int ctls_has_same_subject(const ctls_context *one, const ctls_context *other);
 int ctls_retains_alt_names(const ctls_context *next, const ctls_context *previous);
 /// Returns the subject of the local certificate in the format of `ctls_peer_subject`, or null if there is none.
 char *ctls_local_subject(const ctls_context *context);
+/// Returns the trusted certificates as PEM text, or null if there are none.
+char *ctls_export_trusted(ctls_context *context);
+/// Returns the unencrypted private key and its certificate chain as PEM text, or null if there is no key.
+char *ctls_export_identity(ctls_context *context);
+
+// The obsolete algorithms that protect JKS and JCEKS stores.
+
+/// Writes 20 bytes to `digest`.
+int ctls_sha1(const uint8_t *bytes, size_t size, uint8_t *digest);
+/// Writes 16 bytes to `digest`.
+int ctls_md5(const uint8_t *bytes, size_t size, uint8_t *digest);
+/// Decrypts 3DES in CBC mode with a 24-byte key followed by an 8-byte IV. `output` needs `size + 8` bytes. Returns the
+/// size of the plaintext, or -1 if the padding is invalid.
+long ctls_decrypt_triple_des(const uint8_t *key_and_iv, const uint8_t *bytes, size_t size, uint8_t *output);
 
 // Streams.
 

@@ -88,16 +88,30 @@ struct StartupTopicCreator {
             // The certificate names the advertised host, not the local address.
             client.tls?.checksHostNames = false
         }
-        if let mechanism = node.interNodeMechanism(on: name) {
-            var properties = Properties()
-            properties["sasl.mechanism"] = mechanism.name
-            for key in ["sasl.jaas.config", "sasl.oauthbearer.token.endpoint.url"] {
-                properties[key] = node.settings.text(key, of: name, by: mechanism)
-            }
-            client.credentials = try host.credentials(listener.securityProtocol, properties)
+        if listener.securityProtocol.usesSASL, let mechanism = node.interNodeMechanism(on: name) {
+            client.credentials = try Self.credentials(mechanism, node, listener: name, host: host)
         }
         self.client = client
         self.host = host
+    }
+
+    /// Returns the credentials with which the node authenticates to other brokers.
+    private static func credentials(
+        _ mechanism: SASLMechanism, _ node: NodeConfiguration, listener: String, host: ToolContext
+    ) throws(ToolFailure) -> ClientCredentials? {
+        do throws(ConfigError) {
+            if let login = try node.settings.externalLogin(of: listener, by: mechanism) {
+                return .external(login)
+            }
+        } catch {
+            throw .failed(error.description)
+        }
+        var properties = Properties()
+        properties["sasl.mechanism"] = mechanism.name
+        for key in ["sasl.jaas.config", "sasl.oauthbearer.token.endpoint.url"] {
+            properties[key] = node.settings.text(key, of: listener, by: mechanism)
+        }
+        return try host.credentials(.saslPlaintext, properties)
     }
 
     /// Creates the topics and waits until all of them exist. An existing topic is left unchanged.

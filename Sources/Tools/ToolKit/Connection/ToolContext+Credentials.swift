@@ -44,23 +44,43 @@ extension ToolContext {
     ) throws(ToolFailure) -> ClientCredentials? {
         guard security.usesSASL else { return nil }
         let mechanism = try mechanism(properties["sasl.mechanism"] ?? "GSSAPI")
-        guard let text = properties["sasl.jaas.config"] else {
-            throw .failed(
-                "sasl.jaas.config is missing. \(security.name) requires credentials, as in "
-                    + "org.apache.kafka.common.security.scram.ScramLoginModule required "
-                    + "username=\"ann\" password=\"…\";")
-        }
-        let options: [Identifier: String]
-        do throws(LoginModule.ParseError) {
-            options = try LoginModule(parsing: text).options
+        let options = try loginOptions(security, properties)
+        do throws(ConfigError) {
+            if let login = try ExternalLogin(
+                mechanism, options: options, reading: { properties[$0] })
+            {
+                return .external(login)
+            }
         } catch {
-            throw .failed("sasl.jaas.config cannot be read: \(error)")
+            throw .failed(error.description)
         }
         do throws(ClientCredentials.InvalidOption) {
             return try ClientCredentials(mechanism, options: options, token: try token(properties))
         } catch {
             throw .failed("sasl.jaas.config: \(error)")
         }
+    }
+
+    /// Returns the options of `sasl.jaas.config`, or else of `KafkaClient` in the JAAS file of `KAFKA_OPTS`.
+    private func loginOptions(
+        _ security: SecurityProtocol, _ properties: Properties
+    ) throws(ToolFailure) -> [Identifier: String] {
+        if let text = properties["sasl.jaas.config"] {
+            do throws(LoginModule.ParseError) {
+                return try LoginModule(parsing: text).options
+            } catch {
+                throw .failed("sasl.jaas.config cannot be read: \(error)")
+            }
+        }
+        do throws(ConfigError) {
+            if let module = try JavaOptions.jaasFile()?.clientModule { return module.options }
+        } catch {
+            throw .failed(error.description)
+        }
+        throw .failed(
+            "sasl.jaas.config is missing. \(security.name) requires credentials, as in "
+                + "org.apache.kafka.common.security.scram.ScramLoginModule required "
+                + "username=\"ann\" password=\"…\";")
     }
 
     private func mechanism(_ name: String) throws(ToolFailure) -> SASLMechanism {
@@ -78,7 +98,7 @@ extension ToolContext {
         let name = "sasl.oauthbearer.token.endpoint.url"
         guard let url = properties[name], !url.isEmpty else { return nil }
         guard url.hasPrefix("file:///") else {
-            throw .init("\(name) must be a file:/// URL. Save the token to a file first.")
+            throw .init("\(name) must be an https://, http:// or file:/// URL.")
         }
         do throws(ToolFailure) {
             let text = try text(ofFile: String(url.dropFirst("file://".count)))

@@ -2,6 +2,7 @@ internal import Bytes
 package import Client
 package import ClientAdmin
 internal import Configuration
+internal import IdentityProviders
 package import Model
 internal import Networking
 package import Platform
@@ -28,13 +29,18 @@ public struct ToolContext: Sendable {
 
     /// Returns a context that uses the local file system and network, with one event loop per client.
     public static func linux() -> ToolContext {
-        ToolContext(
-            output: .standard(), fileSystem: LinuxFileSystem(),
+        let output = ToolOutput.standard()
+        let identityProvider = LinuxIdentityProvider(allowedURLs: JavaOptions.allowedOAuthURLs) {
+            output.error("Warning: \($0)")
+        }
+        return ToolContext(
+            output: output, fileSystem: LinuxFileSystem(),
             runtime: { () throws(Errno) in
                 let loop = try EpollLoop(name: "client")
                 try loop.start()
                 return ClientRuntime(
-                    loop: loop, transport: LinuxTransport(), entropy: LinuxEntropy())
+                    loop: loop, transport: LinuxTransport(), entropy: LinuxEntropy(),
+                    identityProvider: identityProvider)
             })
     }
 

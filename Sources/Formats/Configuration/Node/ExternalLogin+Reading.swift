@@ -1,0 +1,159 @@
+public import Model
+
+extension ExternalLogin {
+    /// Parses the login of a client or node. Returns nil if the mechanism and settings need neither Kerberos nor an
+    /// HTTP token endpoint.
+    ///
+    /// - Parameters:
+    ///   - options: The options of the JAAS login module.
+    ///   - text: Returns a setting's value, or nil or an empty string if it is unset.
+    public init?(
+        _ mechanism: SASLMechanism, options: [Identifier: String],
+        reading text: @escaping (String) -> String?
+    ) throws(ConfigError) {
+        let reader = LoginSettingsReader(options: options, text: text)
+        switch mechanism {
+        case .plain, .scram: return nil
+        case .gssapi: self = .kerberos(try reader.kerberosClient())
+        case .oauthBearer:
+            guard let endpoint = try reader.tokenEndpoint() else { return nil }
+            self = .oauth(endpoint)
+        }
+    }
+}
+
+extension KerberosLogin {
+    /// Parses the options of Java's `Krb5LoginModule`.
+    public init(options: [Identifier: String]) {
+        self.init()
+        func value(_ name: Identifier) -> String? {
+            options[name].flatMap { $0.isEmpty ? nil : $0 }
+        }
+        func path(_ name: Identifier) -> String? {
+            value(name).map { $0.hasPrefix("file:") ? String($0.dropFirst("file:".count)) : $0 }
+        }
+        principal = value("principal").flatMap { $0 == "*" ? nil : $0 }
+        usesKeytab = value("useKeyTab")?.lowercased() == "true"
+        keytab = path("keyTab")
+        usesTicketCache = value("useTicketCache")?.lowercased() == "true"
+        ticketCache = path("ticketCache")
+    }
+}
+
+extension TLSSettings {
+    /// Parses the TLS settings for a token or JWKS endpoint. As in Kafka, they are the `ssl.*` options of the JAAS
+    /// login module, not the settings of the listener or client.
+    public init(loginOptions options: [Identifier: String]) throws(ConfigError) {
+        try self.init { options[Identifier($0)] }
+    }
+}
+
+extension String {
+    /// Whether the text starts with `http://` or `https://`, ignoring case.
+    public var isHTTPURL: Bool { ["http://", "https://"].contains(where: lowercased().hasPrefix) }
+}
+
+private struct LoginSettingsReader {
+    let options: [Identifier: String]
+    let text: (String) -> String?
+
+    private func value(_ name: String) -> String? { text(name).flatMap { $0.isEmpty ? nil : $0 } }
+
+    private func option(_ name: Identifier) -> String? {
+        options[name].flatMap { $0.isEmpty ? nil : $0 }
+    }
+
+    private func duration(_ name: String) throws(ConfigError) -> Duration? {
+        guard let value = value(name) else { return nil }
+        guard let number = Int32(value), number >= 0 else {
+            throw ConfigError(name, value: value, allowed: "0 to \(Int32.max) milliseconds")
+        }
+        return .milliseconds(number)
+    }
+
+    private func fraction(_ name: String) throws(ConfigError) -> Double? {
+        guard let value = value(name) else { return nil }
+        guard let number = Double(value), (0...1).contains(number) else {
+            throw ConfigError(name, value: value, allowed: "a number from 0 to 1")
+        }
+        return number
+    }
+
+    func kerberosClient() throws(ConfigError) -> KerberosLogin {
+        var login = KerberosLogin(options: options)
+        guard login.usesTicketCache || login.usesKeytab && login.principal != nil else {
+            throw ConfigError(
+                "sasl.jaas.config", value: options.isEmpty ? nil : "[hidden]",
+                allowed: "com.sun.security.auth.module.Krb5LoginModule required with "
+                    + "useKeyTab=true keyTab=\"…\" principal=\"…\", or with useTicketCache=true")
+        }
+        let setting = "sasl.kerberos.service.name"
+        guard let name = option("serviceName") ?? value(setting) else {
+            throw ConfigError(
+                setting, value: nil,
+                allowed: "the first component of the brokers' principals, such as kafka")
+        }
+        if let other = value(setting), other != name {
+            throw ConfigError(
+                setting, value: other, allowed: "the same as the JAAS option serviceName, \(name)")
+        }
+        login.serviceName = name
+        login.renewWindowFactor =
+            try fraction("sasl.kerberos.ticket.renew.window.factor") ?? login.renewWindowFactor
+        return login
+    }
+
+    func tokenEndpoint() throws(ConfigError) -> OAuthTokenEndpoint? {
+        guard let url = value("sasl.oauthbearer.token.endpoint.url"), url.isHTTPURL else {
+            return nil
+        }
+        var endpoint = OAuthTokenEndpoint(
+            url: url, clientID: try credential("id", or: "clientId"),
+            clientSecret: try credential("secret", or: "clientSecret"))
+        endpoint.scope = value("sasl.oauthbearer.scope") ?? option("scope")
+        endpoint.extensions = try extensions()
+        endpoint.encodesCredentials =
+            value("sasl.oauthbearer.header.urlencode")?.lowercased() == "true"
+        endpoint.tls = try TLSSettings(loginOptions: options)
+        let durations: [(String, WritableKeyPath<OAuthTokenEndpoint, Duration>)] = [
+            ("connect.timeout.ms", \.connectTimeout), ("read.timeout.ms", \.readTimeout),
+            ("retry.backoff.ms", \.retryBackoff), ("retry.backoff.max.ms", \.retryBackoffMax),
+        ]
+        for (name, field) in durations {
+            if let value = try duration("sasl.login.\(name)") { endpoint[keyPath: field] = value }
+        }
+        endpoint.refreshWindowFactor =
+            try fraction("sasl.login.refresh.window.factor") ?? endpoint.refreshWindowFactor
+        return endpoint
+    }
+
+    private func credential(_ suffix: String, or name: Identifier) throws(ConfigError) -> String {
+        let setting = "sasl.oauthbearer.client.credentials.client.\(suffix)"
+        guard let found = value(setting) ?? option(name) else {
+            throw ConfigError(
+                setting, value: nil,
+                allowed: "set, or given as the JAAS option \(name). "
+                    + "Only the client credentials grant with a secret is supported")
+        }
+        return found
+    }
+
+    /// Returns the SASL extensions from options such as `extension_cluster="a"` (RFC 7628 §3.1).
+    private func extensions() throws(ConfigError) -> [String: String] {
+        var extensions: [String: String] = [:]
+        for (option, value) in options.sorted(by: { $0.key < $1.key })
+        where option.hasPrefix("extension_") {
+            let name = String(option.text.dropFirst("extension_".count))
+            guard !name.isEmpty, name != "auth", name.allSatisfy({ $0.isASCII && $0.isLetter }),
+                value.utf8.allSatisfy({ (0x20...0x7E).contains($0) })
+            else {
+                throw ConfigError(
+                    "sasl.jaas.config", value: option.text,
+                    allowed: "an extension whose name has only letters and is not auth, "
+                        + "and whose value is printable ASCII")
+            }
+            extensions[name] = value
+        }
+        return extensions
+    }
+}

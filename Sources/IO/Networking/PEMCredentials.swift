@@ -1,0 +1,30 @@
+internal import CTLS
+public import Model
+public import Ports
+
+/// The key store and trust store of `TLSSettings` as unencrypted PEM text, for libraries that make their own TLS
+/// connections. It contains a private key, so it must never be printed.
+public struct PEMCredentials: Sendable {
+    /// The trusted certificates, or nil to use the system's certificate authorities.
+    public let trusted: String?
+    /// The private key followed by its certificate chain, or nil if there is no key store.
+    public let identity: String?
+
+    /// Reads the stores, in any supported format. Blocks on disk I/O.
+    public init(_ settings: TLSSettings) throws(TLSError) {
+        guard settings.keyStore != nil || settings.trustStore != nil else {
+            (trusted, identity) = (nil, nil)
+            return
+        }
+        let loaded = try TLSConfigSnapshot(settings)
+        defer { withExtendedLifetime(loaded) {} }
+        // SAFETY: `loaded` owns the context, and `text` frees the returned strings.
+        trusted =
+            settings.trustStore == nil
+            ? nil : unsafe TLSStream.text(ctls_export_trusted(loaded.context))
+        identity = unsafe TLSStream.text(ctls_export_identity(loaded.context))
+        guard (trusted == nil) == (settings.trustStore == nil),
+            (identity == nil) == (settings.keyStore == nil)
+        else { throw TLSError("OpenSSL could not convert the key store or trust store to PEM") }
+    }
+}
