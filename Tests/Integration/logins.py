@@ -3,11 +3,13 @@
 import base64
 import json
 import os
+import socket
+import struct
 import subprocess
 import time
 
 from certificates import Certificates
-from cluster import Cluster, run
+from cluster import Cluster, decode_binary, decode_binary_at, run
 
 PACKAGE = "org.apache.kafka.common.security"
 # The user name and password with which nodes authenticate to each other.
@@ -28,10 +30,26 @@ def in_base64(data):
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
 
 
+def sasl_exchange(port, mechanism, token):
+    """Sends one SASL token, acknowledges an error challenge if there is one, and returns the final error code."""
+    with socket.create_connection(("localhost", port), timeout=60) as connection, connection.makefile("rb") as stream:
+        def call(key, version, body):
+            request = struct.pack(">hhih", key, version, 1, 0) + body
+            connection.sendall(struct.pack(">i", len(request)) + request)
+            return stream.read(decode_binary(">i", stream.read(4))[0])[4:]
+
+        call(17, 1, struct.pack(">h", len(mechanism)) + mechanism.encode())
+        response = call(36, 0, struct.pack(">i", len(token)) + token)
+        if response.startswith(b"\0\0") and b"invalid_token" in response:
+            response = call(36, 0, struct.pack(">ib", 1, 1))
+        return decode_binary_at(">h", response)[0]
+
+
 class TokenIssuer:
     """A fake identity provider that signs JWTs with its own key."""
 
-    def __init__(self, directory):
+    def __init__(self, directory, key_id="one"):
+        self.key_id = key_id
         self.key = os.path.join(directory, "token-key.pem")
         self.keys = os.path.join(directory, "jwks.json")
         subprocess.run(["openssl", "genrsa", "-out", self.key, "2048"], check=True, capture_output=True)
@@ -39,12 +57,13 @@ class TokenIssuer:
             ["openssl", "rsa", "-in", self.key, "-noout", "-modulus"], check=True, capture_output=True, text=True)
         modulus = in_base64(bytes.fromhex(output.stdout.strip().split("=")[1]))
         with open(self.keys, "w") as file:
-            json.dump({"keys": [{"kty": "RSA", "kid": "one", "use": "sig", "n": modulus, "e": "AQAB"}]}, file)
+            json.dump({"keys": [{"kty": "RSA", "kid": key_id, "use": "sig", "n": modulus, "e": "AQAB"}]}, file)
 
     def token(self, user, life=60, issuer="https://id.example"):
         now = int(time.time())
         claims = {"sub": user, "iss": issuer, "aud": "kafka", "iat": now, "exp": now + life}
-        text = ".".join(in_base64(json.dumps(part).encode()) for part in ({"alg": "RS256", "kid": "one"}, claims))
+        header = {"alg": "RS256", "kid": self.key_id}
+        text = ".".join(in_base64(json.dumps(part).encode()) for part in (header, claims))
         signed = subprocess.run(
             ["openssl", "dgst", "-sha256", "-sign", self.key], input=text.encode(), check=True, capture_output=True)
         return f"{text}.{in_base64(signed.stdout)}"
