@@ -1,0 +1,16 @@
+/// The source of the persistent backends of one application instance. All threads share one factory.
+package protocol StateBackendFactory: Sendable {
+    /// Creates a factory whose backends together use about `memoryBytes` for caches and write buffers.
+    init(memoryBytes: Int) throws(StateStoreError)
+
+    /// Opens or creates the backend of one task. `directory` is an absolute path that exists and belongs to that task.
+    /// It can contain the files of a Java application.
+    func openBackend(in directory: String) throws(StateStoreError) -> any StateBackend
+
+    /// Deletes the data of a closed backend, even if it is corrupt. The caller then removes `directory`.
+    func deleteBackend(in directory: String) throws(StateStoreError)
+
+    /// The current totals over all open backends, by a metric name such as `block_cache_usage_bytes`. A name that ends
+    /// in `_total` is a counter, and any other name is a gauge. Any thread may read this property.
+    var statistics: [String: Int64] { get }
+}
