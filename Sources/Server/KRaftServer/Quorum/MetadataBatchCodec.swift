@@ -232,10 +232,12 @@ extension MetadataBatchCodec {
         }
     }
 
-    static func value(_ body: some RecordMessage, version: Int16 = 0) -> SharedBytes {
+    /// Encodes the value of a control record in version 0. Kafka decodes every control record in that version,
+    /// regardless of its `version` field, and cannot start on a log with version 1 of `LeaderChangeMessage`.
+    static func value(_ body: some RecordMessage) -> SharedBytes {
         var writer = ByteWriter()
         do throws(EncodeError) {
-            try body.encode(to: &writer, version: version)
+            try body.encode(to: &writer, version: 0)
         } catch {
             preconditionFailure("a control record failed to encode: \(error)")
         }
@@ -268,22 +270,18 @@ extension MetadataBatchCodec {
         return value(record)
     }
 
-    /// Encodes a LeaderChange record. It includes directory IDs from `kraft.version` 1 on.
-    static func value(_ change: Raft.LeaderChange, kraftVersion: Int16) -> SharedBytes {
-        let version: Int16 = kraftVersion > 0 ? 1 : 0
+    static func value(_ change: Raft.LeaderChange) -> SharedBytes {
         var message = LeaderChangeMessage()
-        message.version = version
         message.leaderID = change.leader.rawValue
-        message.voters = change.voters.map { .init($0, version: version) }
-        message.grantingVoters = change.grantedBy.map { .init($0, version: version) }
-        return value(message, version: version)
+        message.voters = change.voters.map { .init($0.id) }
+        message.grantingVoters = change.grantedBy.map { .init($0.id) }
+        return value(message)
     }
 }
 
 extension LeaderChangeMessage.Voter {
-    fileprivate init(_ key: ReplicaKey, version: Int16) {
+    fileprivate init(_ id: BrokerID) {
         self.init()
-        voterID = key.id.rawValue
-        if version > 0 { voterDirectoryID = key.directoryID.uuid }
+        voterID = id.rawValue
     }
 }

@@ -95,13 +95,7 @@ extension RaftDriver {
     // MARK: The log
 
     private func append(_ change: Raft.LeaderChange) {
-        let version = change.bootstrap?.kraftVersion ?? raft.log.voters.kraftVersion
-        var controls = [
-            (
-                ControlRecordType.leaderChange,
-                MetadataBatchCodec.value(change, kraftVersion: version)
-            )
-        ]
+        var controls = [(ControlRecordType.leaderChange, MetadataBatchCodec.value(change))]
         if let bootstrap = change.bootstrap {
             controls.append((.kraftVersion, MetadataBatchCodec.value(bootstrap.kraftVersion)))
             controls.append((.kraftVoters, MetadataBatchCodec.value(bootstrap.voters)))
