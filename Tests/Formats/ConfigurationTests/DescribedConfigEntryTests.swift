@@ -21,6 +21,14 @@ struct DescribedConfigEntryTests {
         #expect(try synonyms("node.id", in: entries) == ["4:node.id=7"])
     }
 
+    @Test func `DescribeConfigs reports a topic override in its canonical form`() throws {
+        let name = "min.cleanable.dirty.ratio"
+        let entries = BrokerSettings(fromFile: [:]).topicEntries([name: "0", "preallocate": "TRUE"])
+        #expect(try entry(name, in: entries).value == "0.0")
+        #expect(try synonyms(name, in: entries).first == "1:\(name)=0.0")
+        #expect(try entry("preallocate", in: entries).value == "true")
+    }
+
     @Test(arguments: ["log.retention.ms", "log.roll.ms", "log.flush.interval.ms", "log.dirs"])
     func `an unset broker config has no value and no synonyms`(name: String) throws {
         let settings = BrokerSettings(fromFile: ["log.retention.hours": "2", "log.dir": "/d"])
