@@ -218,7 +218,11 @@ class Acls(GroupCase):
         self.eventually(lambda: line in self.tool("--list", "--topic", "printed-a", "--resource-pattern-type",
                                             "match").stdout)
         self.assertNotIn(line, self.tool("--list", "--topic", "printed-a").stdout)
-        self.tool("--remove", "--force", "--topic", "printed", "--resource-pattern-type", "prefixed")
+        self.assertNotIn("Current ACLs", added)
+        prefix = "--topic", "printed", "--resource-pattern-type", "prefixed"
+        self.eventually(lambda: self.tool("--add", "--allow-principal", "User:ann", "--operation", "Write", *prefix)
+                        .stdout == f"Acl (pattern={resource}, entry={line}) already exists.\n")
+        self.assertEqual(self.tool("--remove", "--force", *prefix).stdout, "")
         self.eventually(lambda: line not in self.tool("--list").stdout)
         rejected = self.tool("--add", "--allow-principal", "ann", "--topic", "t", check=False)
         self.assertEqual(rejected.returncode, 1)

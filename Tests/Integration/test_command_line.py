@@ -144,6 +144,10 @@ class RunningCluster(unittest.TestCase):
         self.eventually(lambda: self.tool("client-metrics", "--describe").stdout == described)
         self.assertEqual(self.tool("client-metrics", "--describe", "--name", "missing").stdout,
                          "The client metric resource missing doesn't exist and doesn't have dynamic config.\n")
+        self.assertEqual(self.tool("configs", "--describe", "--client-metrics", "missing").stdout,
+                         "The client-metric 'missing' doesn't exist and doesn't have dynamic config.\n")
+        # Deleting a config that is not set succeeds, so that a script can be repeated.
+        self.tool("configs", "--alter", "--client-metrics", "all", "--delete-config", "match")
 
     def test_consumer_groups_tool_prints_json(self):
         topic, group = self.topic(3), 'quote" backslash\\ newline\n é'

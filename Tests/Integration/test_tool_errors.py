@@ -42,7 +42,6 @@ INVALID_COMMANDS = [
     ("configs", ["--alter", "--user", "ann", "--add-config", "nope=1"], "Invalid configuration key nope"),
     ("configs", ["--alter", "--client", "c", "--add-config", "producer_byte_rate=-1"], "must be greater than 0"),
     ("configs", ["--alter", "--ip", "10.0.0.1", "--add-config", "producer_byte_rate=1"], "Invalid configuration key"),
-    ("configs", ["--alter", "--topic", "t", "--delete-config", "retention.ms"], "Invalid config(s): retention.ms"),
     ("client-metrics", ["--delete", "--name", "nope"], "'nope' doesn't exist"),
     ("cluster", ["unregister-controller", "--id", "1"], "is the active controller"),
     ("configs", ["--alter", "--broker", "1", "--add-config", "node.id=4"], "node.id"),

@@ -145,7 +145,9 @@ class OnACluster(unittest.TestCase):
         self.assertGreater(sum(int(line.split(":")[2]) for line in ends.splitlines()), 903)
         self.tool("transactions", "forceTerminateTransaction", "--transactionalId", topic, check=True)
         rejected = self.tool("transactions", "forceTerminateTransaction", "--transactionalId", "nope", check=False)
-        self.assertEqual((rejected.returncode, rejected.stderr), (1, "TRANSACTIONAL_ID_NOT_FOUND\n"))
+        self.assertEqual(
+            (rejected.returncode, rejected.stderr),
+            (1, "Failed to force terminate transactionalId `nope`: TRANSACTIONAL_ID_NOT_FOUND\n"))
 
     # Verifiable clients
 

@@ -91,7 +91,11 @@ struct FeaturesTests {
         #expect(
             try FeatureLevels.versionMapping(
                 arguments("version-mapping", "--release-version", "3.9"))
-                == ["metadata.version=21 (3.9-IV0)", "kraft.version=1"])
+                == [
+                    "metadata.version=21 (3.9)", "kraft.version=1", "transaction.version=0",
+                    "group.version=0", "eligible.leader.replicas.version=0", "share.version=0",
+                    "streams.version=0",
+                ])
         #expect(
             try FeatureLevels.versionMapping(arguments("version-mapping")).prefix(2)
                 == ["metadata.version=30 (4.3-IV0)", "kraft.version=1"])

@@ -106,7 +106,7 @@ package enum ClusterTool: Tool {
     /// Returns a table with one row per node. Controllers have no STATE column, because they are never fenced.
     static func endpoints(_ nodes: [NodeDescription], ofControllers: Bool) -> [String] {
         let hosts = TextTable.width(nodes.map(\.address.host), least: 0)
-        let racks = TextTable.width(nodes.map { ($0.rack ?? "null").text }, least: 0)
+        let racks = nodes.compactMap(\.rack?.text.count).max() ?? 10
         var rows = [["ID", "HOST", "PORT", "RACK"] + (ofControllers ? [] : ["STATE"])]
         rows[0].append("ENDPOINT_TYPE")
         for node in nodes {

@@ -133,13 +133,12 @@ package enum ConfigCommand: Tool {
         let isAll = arguments.has("all")
         // Controllers cannot list groups.
         let listsGroups = entity.kind == .group && !arguments.has("bootstrap-controller")
-        if listsGroups, let name = entity.name, !isAll, !arguments.isJSON {
-            let known = try await groupNames(admin)
-            if known.isComplete, !known.names.contains(Identifier(name)) {
-                host.output.line(
-                    "The group '\(name)' doesn't exist and doesn't have dynamic config.")
-                return
-            }
+        if let name = entity.name, !isAll, !arguments.isJSON,
+            try await isMissing(entity.kind, Identifier(name), admin, listsGroups: listsGroups)
+        {
+            host.output.line(
+                "The \(entity.singular) '\(name)' doesn't exist and doesn't have dynamic config.")
+            return
         }
         let selectedNames =
             if listsGroups, entity.name == nil {
@@ -167,6 +166,21 @@ package enum ConfigCommand: Tool {
             }
         }
         if arguments.isJSON { host.output.json(["entities": entities]) }
+    }
+
+    /// Returns true for a group or a client metrics subscription that does not exist. DescribeConfigs would return
+    /// default values for it.
+    private static func isMissing(
+        _ kind: ConfigResource.Kind, _ name: Identifier, _ admin: Admin, listsGroups: Bool
+    ) async throws(ToolFailure) -> Bool {
+        if listsGroups {
+            let known = try await groupNames(admin)
+            return known.isComplete && !known.names.contains(name)
+        }
+        guard kind == .clientMetrics else { return false }
+        return try await mapClientError { () async throws(ClientError) in
+            try await !admin.listConfigResources(.clientMetrics).contains(name)
+        }
     }
 
     /// Returns the sorted IDs of the groups that exist or have dynamic configs. `isComplete` is false if listing the
@@ -284,7 +298,6 @@ package enum ConfigCommand: Tool {
                     + entity.plural)
         }
         if checksTopic { try await checkTopic(Identifier(name), admin) }
-        try await validateDeletions(changes, from: entity, named: Identifier(name), admin)
         try await mapClientError { () async throws(ClientError) in
             try await admin.alterConfigs(of: ConfigResource(entity.kind, Identifier(name)), changes)
         }
@@ -292,27 +305,6 @@ package enum ConfigCommand: Tool {
             name.isEmpty
                 ? "Completed updating default config for \(entity.plural) in the cluster."
                 : "Completed updating config for \(entity.singular) \(name).")
-    }
-
-    /// Rejects the deletion of a config that is not set on the entity, because the name is probably mistyped.
-    private static func validateDeletions(
-        _ changes: [ConfigChange], from entity: ConfigEntity, named name: Identifier, _ admin: Admin
-    ) async throws(ToolFailure) {
-        let removed = changes.compactMap { change -> String? in
-            if case .delete(let key) = change { key } else { nil }
-        }
-        guard !removed.isEmpty else { return }
-        let described = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeConfigs([ConfigResource(entity.kind, name)])
-        }
-        let source = dynamicSource(entity.kind, isDefault: name.isEmpty)
-        let known = (described.first?.entries ?? []).filter { entry in
-            entry.source == source || entry.synonyms.contains { $0.source == source }
-        }.map(\.name)
-        let wrong = removed.filter { !known.contains($0) }
-        guard wrong.isEmpty else {
-            throw .failed("Invalid config(s): \(wrong.joined(separator: ","))")
-        }
     }
 
     private static func changes(

@@ -68,9 +68,8 @@ package enum AclCommand: Tool {
             switch action {
             case "add": try await add(plan, admin, host.output)
             case "remove": try await remove(plan, admin)
-            default: break
+            default: try await list(request, admin, host.output, isJSON: arguments.isJSON)
             }
-            try await list(request, admin, host.output, isJSON: arguments.isJSON)
         } catch {
             await admin.close()
             guard case .failed(let reason) = error else { throw error }
@@ -86,13 +85,27 @@ package enum AclCommand: Tool {
         _ plan: [AclCommandOptions.ResourceAcls], _ admin: Admin, _ output: ToolOutput
     ) async throws(ToolFailure) {
         for part in plan {
+            let existing = try await mapClientError { () async throws(ClientError) in
+                Set(try await admin.describeAcls(part.resourceFilter))
+            }
+            for rule in part.rules where existing.contains(rule) {
+                output.line(
+                    "Acl (pattern=\(part.resource.text), entry=\(rule.text)) already exists.")
+            }
+            let added = part.rules.filter { !existing.contains($0) }
+            guard !added.isEmpty else { continue }
             output.line("Adding ACLs for resource `\(part.resource.text)`: ")
-            for rule in part.rules { output.line(" \t\(rule.text)") }
+            for line in lines(ofEntries: added) { output.line(line) }
             output.line("")
             try await mapClientError { () async throws(ClientError) in
-                try await admin.createAcls(part.rules)
+                try await admin.createAcls(added)
             }
         }
+    }
+
+    /// Formats the ACLs of one resource as `--add` and `--remove` print them. Kafka starts the list with a space.
+    private static func lines(ofEntries rules: [AclBinding]) -> [String] {
+        rules.enumerated().map { "\($0 == 0 ? " " : "")\t\($1.text)" }
     }
 
     private static func remove(
@@ -115,7 +128,7 @@ package enum AclCommand: Tool {
                 "Are you sure you want to delete all ACLs for resource filter `\(resource)`? (y/n)")
         } else {
             host.output.line("Are you sure you want to remove ACLs: ")
-            for rule in part.rules { host.output.line(" \t\(rule.text)") }
+            for line in lines(ofEntries: part.rules) { host.output.line(line) }
             host.output.line(" from resource filter `\(resource)`? (y/n)")
         }
         host.output.flush()

@@ -8,9 +8,13 @@ struct AclCommandOptions {
         let resource: AclBinding.ResourcePattern
         let rules: [AclBinding]
 
+        /// The filter that matches all ACLs of the resource.
+        var resourceFilter: AclBindingFilter {
+            AclBindingFilter(kind: resource.kind, name: resource.name, pattern: resource.pattern)
+        }
+
         var filters: [AclBindingFilter] {
-            var filter = AclBindingFilter(
-                kind: resource.kind, name: resource.name, pattern: resource.pattern)
+            var filter = resourceFilter
             guard !rules.isEmpty else { return [filter] }
             return rules.map { rule in
                 filter.principal = rule.principal

@@ -45,7 +45,8 @@ package enum GetOffsetsCommand: Tool {
         }.sorted()
         guard !wanted.isEmpty else {
             await admin.close()
-            throw .failed("Could not match any topic-partitions with the specified filters")
+            throw .failed(
+                "Error occurred: Could not match any topic-partitions with the specified filters")
         }
         let found = try await mapClientError { () async throws(ClientError) in
             try await admin.listOffsets(wanted.map { (partition: $0, spec: spec) })

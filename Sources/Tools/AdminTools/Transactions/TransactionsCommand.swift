@@ -63,7 +63,8 @@ package enum TransactionsCommand: Tool {
         case "find-hanging": report = try await findHanging(arguments, admin)
         case "forceTerminateTransaction":
             let id = try arguments.required("transactionalId")
-            try await mapClientError { () async throws(ClientError) in
+            let failure = "Failed to force terminate transactionalId `\(id)`: "
+            try await mapClientError(failure) { () async throws(ClientError) in
                 try await admin.forceTerminateTransaction(of: Identifier(id))
             }
             report = nil
@@ -116,7 +117,8 @@ package enum TransactionsCommand: Tool {
         _ arguments: Arguments, _ admin: Admin
     ) async throws(ToolFailure) -> Report {
         let id = try arguments.required("transactional-id")
-        let found = try await mapClientError { () async throws(ClientError) in
+        let failure = "Failed to describe transaction state of transactional-id `\(id)`: "
+        let found = try await mapClientError(failure) { () async throws(ClientError) in
             try await admin.describeTransaction(Identifier(id))
         }
         let now = await admin.wallTime()

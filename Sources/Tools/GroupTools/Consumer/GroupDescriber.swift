@@ -66,7 +66,6 @@ struct GroupDescriber {
         let verbose = arguments.has("verbose")
         var lines: [String]
         if arguments.has("members") {
-            guard !group.members.isEmpty else { return }
             lines = GroupReport.members(group, verbose: verbose)
         } else if arguments.has("history") {
             guard !group.history.isEmpty else { return }

@@ -25,15 +25,29 @@ package enum FeatureLevels {
         return (String(parts[0]), level)
     }
 
+    /// The features that `version-mapping` prints, in Kafka's order.
+    private static let mappedFeatures = [
+        FeatureName.metadataVersion, FeatureName.kraftVersion, FeatureName.transactionVersion,
+        FeatureName.groupVersion, FeatureName.eligibleLeaderReplicas, FeatureName.shareVersion,
+        FeatureName.streamsVersion,
+    ]
+
+    /// The `metadata.version` level (3.9-IV0) from which `kraft.version` defaults to 1.
+    private static let dynamicQuorumRelease: Int16 = 21
+
     package static func versionMapping(_ arguments: Arguments) throws(ToolFailure) -> [String] {
         let release = try release(arguments)
-        var levels: [(name: String, level: Int16)] = [
-            (FeatureName.metadataVersion, release), (FeatureName.kraftVersion, 1),
-        ]
-        levels += BootstrapRecords.levels(at: MetadataVersion(release)).filter {
-            $0.name != FeatureName.metadataVersion
+        let defaults =
+            BootstrapRecords.levels(at: MetadataVersion(release))
+            + [(name: FeatureName.kraftVersion, level: release >= dynamicQuorumRelease ? 1 : 0)]
+        let levels = mappedFeatures.map { name in
+            (name: name, level: defaults.first { $0.name == name }?.level ?? 0)
         }
-        guard arguments.isJSON else { return levels.map { label($0.name, $0.level) } }
+        guard arguments.isJSON else {
+            let text = arguments.value("release-version") ?? MetadataVersionName.text(release)
+            return ["\(FeatureName.metadataVersion)=\(release) (\(text))"]
+                + levels.dropFirst().map { label($0.name, $0.level) }
+        }
         let features = levels.map { json(feature: $0.name, level: $0.level) }
         let document: JSONOutputValue = ["features": features]
         return [document.rendered]
