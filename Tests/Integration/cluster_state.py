@@ -2,15 +2,17 @@
 
 import time
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
+
+from cluster import run
 
 TIMEOUT = 120
 DESCRIPTIONS = [
     "topics --describe --exclude-internal",
     "get-offsets --exclude-internal-topics --time earliest",
     "get-offsets --exclude-internal-topics --time latest",
-    "get-offsets --exclude-internal-topics --time max-timestamp",
-    "get-offsets --exclude-internal-topics --time 1700000002500",
+    "get-offsets --topic .*-records --time max-timestamp",
+    "get-offsets --topic .*-records --time 1700000002500",
     "groups --list",
     "consumer-groups --describe --all-groups",
     "share-groups --describe --all-groups",
@@ -22,6 +24,11 @@ DESCRIPTIONS = [
     "configs --describe --entity-type groups",
     "client-metrics --describe",
 ]
+# The settings of a node that serves recorded log directories. Nothing may expire, however old the recording is.
+RECORDED_SETTINGS = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+    "log.retention.ms": -1, "offsets.retention.minutes": 2 ** 31 - 1, "log.index.size.max.bytes": 1 << 16,
+}
 
 
 def read_partition(client, topic, partition, isolation="read_committed"):
@@ -59,6 +66,14 @@ def read_state(client, tool, more_descriptions=()):
                 f"{m.offset()} {m.leader_epoch()} {m.timestamp()} {m.key()} {m.value()} {m.headers()}"
                 for m in read_partition(client, topic, int(partition), isolation)]
     return state
+
+
+def read_recorded_state(bootstrap):
+    """Returns the state of a node that runs on recorded log directories, after aborting their open transaction."""
+    client = {"bootstrap.servers": bootstrap, "log_level": 0}
+    Producer({**client, "transactional.id": "recorded-transactions"}).init_transactions(TIMEOUT)
+    return read_state(
+        client, lambda name, *arguments: run(name, "--bootstrap-server", bootstrap, *arguments, timeout=TIMEOUT).stdout)
 
 
 def differences(expected, actual):

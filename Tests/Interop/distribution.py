@@ -122,5 +122,5 @@ def tool(name, *arguments, check=True):
 if __name__ == "__main__":
     if reason := missing_prerequisite():
         sys.exit(f"The interoperability tests DID NOT RUN: {reason}.\n"
-                 "They need a JDK and an unpacked Apache Kafka 4.x distribution: make interop KAFKA_HOME=DIRECTORY")
+                 "They need a JDK and an extracted Apache Kafka 4.x distribution: make interop KAFKA_HOME=DIRECTORY")
     print(f"Apache Kafka {version()}")

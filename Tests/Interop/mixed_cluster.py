@@ -27,6 +27,9 @@ SETTINGS = {
     # Frequent snapshots make each implementation load the snapshots of the other.
     "metadata.log.max.record.bytes.between.snapshots": 4096,
 }
+LOADING_ERROR = re.compile(
+    r"Encountered .* fault|Failed to load metadata|Error loading transactions|Replaying record .* failed"
+    r"|Unknown (record|message) type|Found a corrupted|Failed to load producer snapshot")
 
 
 def other(implementation):
@@ -122,7 +125,8 @@ class MixedCluster(Cluster):
         super().__init__(brokers + controllers, **{
             **SETTINGS, "default.replication.factor": replicas, "min.insync.replicas": min(replicas, 2),
             "offsets.topic.replication.factor": replicas, "transaction.state.log.replication.factor": replicas,
-            "transaction.state.log.min.isr": min(replicas, 2), "share.coordinator.state.topic.min.isr": min(replicas, 2),
+            "transaction.state.log.min.isr": min(replicas, 2),
+            "share.coordinator.state.topic.min.isr": min(replicas, 2),
             "share.coordinator.state.topic.replication.factor": replicas,
             "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT", **properties})
         self.size = brokers
@@ -161,8 +165,9 @@ class MixedCluster(Cluster):
 
     def format(self):
         """Formats each node with the storage tool of its implementation."""
-        voters = ",".join(f"{node.number}@{self.controller_address(node)}:{run('storage', 'random-uuid').stdout.strip()}"
-                          for node in self.controllers)
+        voters = ",".join(
+            f"{node.number}@{self.controller_address(node)}:{run('storage', 'random-uuid').stdout.strip()}"
+            for node in self.controllers)
         for node in self.nodes.values():
             quorum = ["--initial-controllers", voters] if node in self.controllers else ["--no-initial-controllers"]
             (distribution.tool if node.implementation == KAFKA else run)(
@@ -221,6 +226,13 @@ class MixedCluster(Cluster):
         wait_until("full ISRs and preferred leaders", is_in_sync)
         wait_until("all voters to catch up", self.voters_have_caught_up)
 
+    def assert_kafka_read_all_records(self):
+        """Kafka keeps running after some errors in loading metadata or coordinator state, and only logs them."""
+        for node in self.nodes.values():
+            with open(node.log, errors="replace") as log:
+                errors = [line for line in log if LOADING_ERROR.search(line)]
+            assert not errors, f"Kafka logged on node {node.number}:\n{''.join(errors[:5])}"
+
     def voters_have_caught_up(self):
         table = self.tool("metadata-quorum", "describe", "--replication", check=False).stdout
         rows = [line.split() for line in table.splitlines()[1:]]
@@ -238,7 +250,8 @@ class SecureCluster(MixedCluster):
         certificates = Certificates(os.path.join(self.directory, "certificates"))
         certificates.make("node")
         keys, trusted = certificates.stores("node")
-        trust = {"ssl.truststore.type": "PKCS12", "ssl.truststore.location": trusted, "ssl.truststore.password": "secret"}
+        trust = {
+            "ssl.truststore.type": "PKCS12", "ssl.truststore.location": trusted, "ssl.truststore.password": "secret"}
         login = scram("node", "node-secret")
         for node in self.nodes.values():
             listeners = node.properties["listeners"].replace("PLAINTEXT://", "SASL://")

@@ -1,4 +1,4 @@
-"""Idempotent, transactional and consumer group load, and the checks for loss, duplicates, order and fatal errors."""
+"""Idempotent, transactional and group load, and the checks for loss, duplicates, order and fatal errors."""
 
 import collections
 import os
@@ -6,7 +6,7 @@ import subprocess
 import threading
 import time
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, ShareConsumer, TopicPartition
 
 import checker
 import distribution
@@ -42,9 +42,10 @@ class Client:
 
 
 class Transactions(Client):
-    """A librdkafka producer whose transaction n writes n to each partition and commits the group offset n.
+    """A librdkafka producer whose transaction n writes n to each partition. Every fourth transaction is aborted.
 
-    Every fourth transaction is aborted.
+    It commits no offsets, because that call can hang after the group coordinator has left the cluster's metadata
+    (https://github.com/confluentinc/librdkafka/issues/5511). The Java producer commits offsets.
     """
 
     def __init__(self, cluster, topic):
@@ -55,22 +56,18 @@ class Transactions(Client):
     def run(self):
         producer = Producer({**self.cluster.client, "transactional.id": self.name, "error_cb": self.on_error,
                              "transaction.timeout.ms": 300_000})
-        consumer = Consumer({**self.cluster.client, "group.id": self.name})
-        group = consumer.consumer_group_metadata()
-        consumer.close()
         self.retry(producer.init_transactions)
         number = 0
         while not self.stopping.wait(0.2):
-            if self.transact(producer, group, number):
+            if self.transact(producer, number):
                 self.committed.append(number)
             number += 1
 
-    def transact(self, producer, group, number):
+    def transact(self, producer, number):
         producer.begin_transaction()
         try:
             for partition in range(PARTITIONS):
                 producer.produce(self.name, str(number), partition=partition)
-            self.retry(producer.send_offsets_to_transaction, [TopicPartition(self.name, 0, number)], group)
             if number % 4 != 3:
                 self.retry(producer.commit_transaction)
                 return True
@@ -83,11 +80,11 @@ class Transactions(Client):
         return False
 
     @staticmethod
-    def retry(call, *arguments):
+    def retry(call):
         deadline = time.monotonic() + TIMEOUT
         while True:
             try:
-                return call(*arguments, 60)
+                return call(60)
             except KafkaException as error:
                 if not error.args[0].retriable() or time.monotonic() > deadline:
                     raise
@@ -174,6 +171,30 @@ class Group(Client):
                 self.committed[result.partition] = max(self.committed[result.partition], result.offset)
 
 
+class ShareGroup(Client):
+    """A member of a share group, which must receive every record at least once."""
+
+    def __init__(self, cluster, topic):
+        super().__init__("share-group")
+        self.cluster = cluster
+        self.topic = topic
+        self.received = set()
+        cluster.tool("configs", "--alter", "--group", self.name, "--add-config",
+                     "share.auto.offset.reset=earliest,share.record.lock.duration.ms=15000")
+
+    def run(self):
+        member = ShareConsumer({**self.cluster.client, "group.id": self.name})
+        try:
+            member.subscribe([self.topic])
+            while not self.stopping.wait(0.2):
+                try:
+                    self.received.update((m.partition(), m.offset()) for m in member.poll(0.1) if not m.error())
+                except KafkaException as error:
+                    self.on_error(error.args[0])
+        finally:
+            member.close()
+
+
 class Workload:
     """All kinds of load at a low rate. It runs from its creation until `verify` or the end of `test`."""
 
@@ -187,14 +208,18 @@ class Workload:
             cluster.bootstrap, "idempotent", PARTITIONS, rate=60, **cluster.client, **{
                 "message.timeout.ms": 600_000, "linger.ms": 50,
                 "error_cb": lambda error: error.fatal() and self.fatal_errors.append(str(error))}).start()
-        java = JavaTransactions(cluster, "java-transactions")
-        self.transactions = [Transactions(cluster, "transactions"), java]
+        self.java = JavaTransactions(cluster, "java-transactions")
+        self.transactions = [Transactions(cluster, "transactions"), self.java]
         self.groups = [Group(cluster, "idempotent", protocol) for protocol in ("classic", "consumer")]
-        self.clients = self.transactions + self.groups
+        self.share_groups = [ShareGroup(cluster, "idempotent")] if distribution.release() >= (4, 2) else []
+        self.clients = self.transactions + self.groups + self.share_groups
         for client in self.clients:
             client.thread.start()
+            # A client that outlives a failed test would connect to the next test's cluster.
+            test.addCleanup(client.thread.join, 30)
+        for client in self.clients:
             test.addCleanup(client.stopping.set)
-        test.addCleanup(java.process.kill)
+        test.addCleanup(self.java.process.kill)
         test.addCleanup(self.idempotent.abandon)
         self.wait_for_progress()
 
@@ -214,13 +239,19 @@ class Workload:
             wait(f"commits of {client.name}", lambda: len(client.committed) >= count)
         for group in self.groups:
             wait(f"commits of {group.name}", lambda: all(group.committed[p] >= sent[p] for p in range(PARTITIONS)))
+        for group in self.share_groups:
+            wait(f"records for {group.name}", lambda: all((p, sent[p]) in group.received for p in range(PARTITIONS)))
 
     def verify(self):
         """Stops the load, and compares what the clients were told with what the cluster stores."""
         self.wait_for_progress()
         self.idempotent.stop(TIMEOUT)
         for group in self.groups:
-            wait_until(f"{group.name} to read all records", lambda: group.problems or group.read == self.idempotent.sent)
+            wait_until(f"{group.name} to read all records",
+                       lambda: group.problems or group.read == self.idempotent.sent)
+        for group in self.share_groups:
+            wait_until(f"{group.name} to receive all records",
+                       lambda: group.problems or len(group.received) == self.idempotent.sent.total())
         for client in self.clients:
             client.stop()
         self.assert_no_client_failed()
@@ -233,10 +264,11 @@ class Workload:
                     record.value() for record in read_partition(self.cluster.client, client.name, partition)))
                 records = read_partition(self.cluster.client, client.name, partition)
                 self.test.assertEqual([int(record.value()) for record in records], client.committed, client.name)
-        self.test.assertEqual(self.group_offsets("transactions", "transactions")[0], self.transactions[0].committed[-1])
+        self.test.assertEqual(self.group_offsets(self.java.name, self.java.name)[0], self.java.committed[-1])
         for group in self.groups:
             for partition, offset in enumerate(self.group_offsets(group.name, group.topic)):
                 self.test.assertGreaterEqual(offset, group.committed[partition], group.name)
+        self.cluster.assert_kafka_read_all_records()
         wait_until("identical replicas", lambda: self.cluster.tool("verify", check=False).returncode == 0)
         progress(f"Verified {counts['acknowledged']} idempotent records and "
                  f"{sum(len(client.committed) for client in self.transactions)} committed transactions.")
@@ -244,6 +276,7 @@ class Workload:
     def group_offsets(self, group, topic):
         consumer = Consumer({**self.cluster.client, "group.id": group})
         try:
-            return [p.offset for p in consumer.committed([TopicPartition(topic, n) for n in range(PARTITIONS)], TIMEOUT)]
+            partitions = [TopicPartition(topic, n) for n in range(PARTITIONS)]
+            return [partition.offset for partition in consumer.committed(partitions, TIMEOUT)]
         finally:
             consumer.close()

@@ -66,7 +66,8 @@ public class ToolServer {
             exit = Class.forName("org.apache.kafka.common.utils.Exit");
         }
         var procedure = Class.forName(exit.getName() + "$Procedure");
-        var handler = Proxy.newProxyInstance(exit.getClassLoader(), new Class<?>[] {procedure}, (self, method, args) -> {
+        Class<?>[] interfaces = {procedure};
+        var handler = Proxy.newProxyInstance(exit.getClassLoader(), interfaces, (self, method, args) -> {
             STATUS.add((Integer) args[0]);
             Thread.currentThread().join();
             return null;

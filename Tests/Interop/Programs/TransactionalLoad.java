@@ -1,19 +1,24 @@
 import java.io.FileReader;
+import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.ExecutionException;
+import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
  * A transactional producer. Unlike librdkafka, the Java client uses version 2 of the transaction protocol (KIP-890).
  *
- * <p>Arguments: BOOTSTRAP PROPERTIES TOPIC PARTITIONS. Transaction n writes n to each partition, and every fourth one
- * is aborted. The program prints "committed n" or "aborted n". It exits with status 0 when a byte arrives on standard
- * input, and with an exception after a fatal error.
+ * <p>Arguments: BOOTSTRAP PROPERTIES TOPIC PARTITIONS. Transaction n writes n to each partition and commits the offset
+ * n for the group TOPIC. Every fourth transaction is aborted. The program prints "committed n" or "aborted n". It exits
+ * with status 0 when a byte arrives on standard input, and with an exception after a fatal error.
  */
+@SuppressWarnings("removal")
 public class TransactionalLoad {
     public static void main(String[] arguments) throws Exception {
         var settings = new Properties();
@@ -41,6 +46,8 @@ public class TransactionalLoad {
             for (int partition = 0; partition < partitions; partition++) {
                 producer.send(new ProducerRecord<>(topic, partition, null, Integer.toString(number))).get();
             }
+            var offsets = Map.of(new TopicPartition(topic, 0), new OffsetAndMetadata(number));
+            retry(() -> producer.sendOffsetsToTransaction(offsets, new ConsumerGroupMetadata(topic)));
             if (number % 4 != 3) {
                 retry(producer::commitTransaction);
                 return true;

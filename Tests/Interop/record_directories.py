@@ -1,0 +1,47 @@
+"""Records the log directories that Tests/Integration/test_kafka_directories.py opens.
+
+    KAFKA_HOME=DIRECTORY Tests/Interop/run BINARY record_directories
+
+Kafka writes the sample data and stops. Each archive holds the files at that moment, and the state that Kafka serves
+from them after a restart.
+"""
+
+import io
+import json
+import os
+import tarfile
+
+import distribution
+from cluster import ROOT
+from cluster_state import RECORDED_SETTINGS, read_recorded_state
+from mixed_cluster import KAFKA, InteropTest, MixedNode
+from sample_data import SampleData, SingleNode
+
+
+def without_owner(entry):
+    entry.uid, entry.gid, entry.uname, entry.gname = 0, 0, "", ""
+    return entry
+
+
+class Record(InteropTest):
+    def test_static_quorum_after_a_clean_stop(self):
+        self.record("static-stopped", MixedNode.terminate)
+
+    def test_dynamic_quorum_after_kill_9(self):
+        self.record("dynamic-killed", MixedNode.kill, dynamic_quorum=True)
+
+    def record(self, name, stop, **options):
+        cluster = self.own(SingleNode(**RECORDED_SETTINGS, **options)).start(KAFKA)
+        SampleData(cluster, "recorded")
+        stop(cluster.node)
+        directory = os.path.join(ROOT, "Tests", "Integration", "KafkaDirectories")
+        os.makedirs(directory, exist_ok=True)
+        with tarfile.open(os.path.join(directory, f"{distribution.version()}-{name}.tar.xz"), "w:xz") as archive:
+            for path in cluster.node.log_dirs:
+                archive.add(path, os.path.basename(path), filter=without_owner)
+            cluster.node.restart_as(KAFKA)
+            cluster.wait_in_sync()
+            state = json.dumps(read_recorded_state(cluster.bootstrap), indent=1).encode()
+            entry = tarfile.TarInfo("state.json")
+            entry.size = len(state)
+            archive.addfile(entry, io.BytesIO(state))
