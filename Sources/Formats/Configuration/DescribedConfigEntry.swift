@@ -28,7 +28,7 @@ public struct DescribedConfigEntry: Sendable {
     }
 
     /// Creates the entry for a topic, group or client metrics setting. Its synonyms are the resource's own override, if
-    /// any, followed by `brokerSynonyms`. As in Kafka, the value is reported in its canonical form, such as `0.0` for `0`.
+    /// any, followed by `brokerSynonyms`. As in Kafka, the value has its canonical form, such as `0.0` for `0`.
     fileprivate init(_ resolved: ResolvedSetting, brokerSynonyms: [ResolvedSetting.Synonym]) {
         let value = resolved.value.map { resolved.setting.kind.canonical($0) ?? $0 }
         let own = resolved.synonyms.filter { [.topic, .group, .clientMetrics].contains($0.source) }
