@@ -132,13 +132,17 @@ extension Admin {
         request.resources = [entry]
         request.validateOnly = validateOnly
         let preparedRequest = request
-        // Send logger changes to the affected broker, which owns its log levels. Do the same for SSL changes, because
-        // the broker validates its certificate files first. The controller stores everything else.
-        let changesSSLConfig =
-            resource.kind == .broker && entry.configs.contains { $0.name.contains("ssl.") }
-        let isHandledByBroker =
-            resource.kind == .brokerLogger
-            || changesSSLConfig && configuration.endpointType == .brokers && !resource.name.isEmpty
+        // A broker owns its log levels, and validates its own configs before it forwards them. Replication throttles go
+        // to the controller, so that a reassignment can set them for a broker that is down.
+        let throttles = [
+            "leader.replication.throttled.rate", "follower.replication.throttled.rate",
+            "replica.alter.log.dirs.io.max.bytes.per.second",
+        ]
+        let needsBrokerValidation =
+            resource.kind == .broker && !resource.name.isEmpty
+            && configuration.endpointType == .brokers
+            && entry.configs.contains { !throttles.contains($0.name) }
+        let isHandledByBroker = resource.kind == .brokerLogger || needsBrokerValidation
         let destination: RequestDestination =
             isHandledByBroker ? destination(for: resource) : .controller
         let done = try await retrying("changing configs") {

@@ -197,6 +197,9 @@ public struct SocketOptions: Sendable {
     public var usesDescriptorReserve: (@Sendable () -> Bool)?
     /// Called on the listener's first loop for each connection that is closed for lack of descriptors.
     public var connectionRejected: (@Sendable () -> Void)?
+    /// Called on the listener's first loop after each accepted connection. Returns how long the listener must wait
+    /// before it accepts the next one. Simulated listeners do not call it.
+    public var acceptDelay: (@Sendable () -> Duration)?
     /// Whether a listener on `0.0.0.0` or `::` accepts both IPv4 and IPv6, as a Java server socket does.
     public var wildcardIsDualStack = true
 

@@ -123,7 +123,11 @@ enum ServerStart {
         }
         let server = try BrokerServer.start(
             configuration, world: world, logging: logging, metrics: metrics,
-            processStats: { processStats(since: startTime) }, serving: {},
+            processStats: { processStats(since: startTime) },
+            resolveVariables: { (properties) throws(ConfigError) in
+                try ConfigVariableResolver.resolve(properties)
+            },
+            serving: {},
             failed: { cause in
                 writer.write(cause)
                 end(1)

@@ -68,7 +68,8 @@ extension BrokerSettings {
     public var clusterDefaultEntries: [DescribedConfigEntry] {
         dynamicDefault.sorted { $0.key < $1.key }.map { name, value in
             let synonyms = describedSynonyms(of: name).filter { $0.source == .dynamicDefault }
-            return brokerEntry(name, value: value, synonyms: synonyms)
+            return brokerEntry(
+                name, value: unresolved.clusterDefault[name] ?? value, synonyms: synonyms)
         }
     }
 
@@ -116,7 +117,8 @@ extension BrokerSettings {
         // Kafka derives `broker.id` from `node.id` when it reads the file.
         let derivedID = name == "broker.id" ? fromFile["node.id"] : nil
         let layers: [(SettingSource, (String) -> String?)] = [
-            (.dynamicBroker, { dynamicPerBroker[$0] }), (.dynamicDefault, { dynamicDefault[$0] }),
+            (.dynamicBroker, { unresolved.perBroker[$0] ?? dynamicPerBroker[$0] }),
+            (.dynamicDefault, { unresolved.clusterDefault[$0] ?? dynamicDefault[$0] }),
             (.staticBroker, { derivedID ?? fromFile[$0] }),
             (.defaultConfig, { Settings.broker($0)?.defaultText }),
         ]

@@ -56,11 +56,27 @@ extension MetricCatalog {
         "martlet_request_limit_reached_total", .counter, labels: ["limit"],
         "Times that a request reached a limit on its entries, its response or its time.")
 
+    public static let acceptThrottleTime = MetricDefinition(
+        "martlet_connection_accept_throttle_milliseconds_total", .counter, labels: ["listener"],
+        "Time for which the listener accepted no connections because of max.connection.creation.rate."
+    )
+    public static let requestQuotaTime = MetricDefinition(
+        "martlet_request_quota_used_microseconds_total", .counter, labels: ["user", "client_id"],
+        "Request handling time charged to a request_percentage quota.")
+    public static let requestQuotaThrottleTime = MetricDefinition(
+        "martlet_request_quota_throttle_milliseconds_total", .counter,
+        labels: ["user", "client_id"],
+        "Sum of the throttle times caused by a request_percentage quota.")
+    public static let requestQuotaExemptTime = MetricDefinition(
+        "martlet_request_quota_exempt_microseconds_total", .counter,
+        "Handling time of exempt requests from clients that have a request_percentage quota.")
+
     static let networkTable: [MetricDefinition] = [
         connections, connectionsCreated, connectionsClosed, connectionsRejected, framesRejected,
         authentications, authenticationsFailed, reauthentications, reauthenticationsFailed,
         sessionsExpired, readsPaused,
         memoryPoolUsed, memoryPoolAvailable, responseMemoryUsed, responsesWaiting,
-        requestLimitsReached,
+        requestLimitsReached, acceptThrottleTime, requestQuotaTime, requestQuotaThrottleTime,
+        requestQuotaExemptTime,
     ]
 }

@@ -38,6 +38,18 @@ public protocol RequestMessage: WireMessage {
 /// The response to a request.
 public protocol ResponseMessage: WireMessage {
     static var apiKey: ApiKey { get }
+
+    /// The time in milliseconds for which the client is throttled because it exceeded a quota (KIP-124).
+    var throttleTimeMs: Int32 { get set }
+}
+
+extension ResponseMessage {
+    /// The default for the responses whose schema has no throttle time. It is always 0 and ignores assignments, like
+    /// Kafka's `maybeSetThrottleTimeMs`.
+    public var throttleTimeMs: Int32 {
+        get { 0 }
+        set {}
+    }
 }
 
 /// A schema-defined message that is stored in an internal log, such as the metadata log, as a record or part of one.

@@ -107,12 +107,17 @@ final class TCPListener: Listener, @unchecked Sendable {
             do throws(Errno) {
                 if let accepted = try accept(at: listening) {
                     adopt(accepted)
+                    if let delay = options.acceptDelay?(), delay > .zero {
+                        return pause(listening, for: delay)
+                    }
                 } else {
                     recordRejection()
                 }
             } catch {
                 if error.wouldBlock { return }
-                guard canContinue(after: error, at: listening) else { return pause(listening) }
+                guard canContinue(after: error, at: listening) else {
+                    return pause(listening, for: Self.acceptBackoff)
+                }
             }
         }
     }
@@ -166,9 +171,9 @@ final class TCPListener: Listener, @unchecked Sendable {
         rejectedCount = 0
     }
 
-    private func pause(_ listening: ListeningSocket) {
+    private func pause(_ listening: ListeningSocket, for delay: Duration) {
         setReading(false, listening)
-        acceptorLoop.scheduleTimer(at: acceptorLoop.now + Self.acceptBackoff) { [weak self] in
+        acceptorLoop.scheduleTimer(at: acceptorLoop.now + delay) { [weak self] in
             guard let self, isOpen else { return }
             if spareDescriptor == nil { spareDescriptor = Self.openSpareDescriptor() }
             setReading(true, listening)

@@ -27,18 +27,21 @@ public final class BrokerServer: Sendable {
     let listenerShard: LoopBound<Shard>?
     let cluster: LoopBound<ControlPlane>
     private let logMaintenance: LoopBound<LogMaintenanceScheduler>
-    private let listeners: [any Listener]
+    private let socketServer: SocketServer
+    private let metricsListener: (any Listener)?
 
     /// Starts a node.
     ///
     /// - Parameters:
     ///   - processStats: Returns operating system statistics of the process for `/metrics`, or nil if unavailable.
+    ///   - resolveVariables: Replaces the config provider variables in dynamic configs.
     ///   - serving: Called once, on the metadata loop, when the node starts to serve.
     ///   - failed: Called with a message after a fatal error. The caller should print it and exit.
     public static func start(
         _ configuration: NodeConfiguration, world: NodeEnvironment, logging: Logging,
         metrics: Metrics,
         processStats: @escaping @Sendable () -> ProcessStats? = { nil },
+        resolveVariables: @escaping PropertyResolver = { $0 },
         serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
     ) throws(StartError) -> BrokerServer {
@@ -51,7 +54,8 @@ public final class BrokerServer: Sendable {
             configuration, world: world, log: logging.log("storage"))
         let node = Node(
             configuration: configuration, world: world, clusterID: checked.clusterID,
-            logging: logging, metrics: metrics, security: security, processStats: processStats)
+            logging: logging, metrics: metrics, security: security, processStats: processStats,
+            resolveVariables: resolveVariables)
         if let loadError = node.authConfig.loadError { throw StartError(loadError) }
         return try BrokerServer(node, checked, serving: serving, failed: failed)
     }
@@ -74,19 +78,26 @@ public final class BrokerServer: Sendable {
         let listenerShard = listening.map { LoopBound($0, on: $0.context.loop) }
         self.listenerShard = listenerShard
         // Bind before modifying anything on disk. New connections wait in the kernel's backlog.
-        listeners = try Self.listen(node, shards, listenerShard, brokerStorage, .supported)
+        let socketServer = SocketServer(node: node, shards: shards, controllerShard: listenerShard)
+        self.socketServer = socketServer
+        var metricsListener: (any Listener)?
         let storage: NodeStorage
         let controlPlane: ControlPlane
         do throws(StartError) {
+            try socketServer.start()
+            metricsListener = try Self.listenForMetrics(node, brokerStorage)
             storage = try NodeStorage.open(
                 checked, world: node.world, log: node.logging.log("storage"))
             controlPlane = try Self.makeControlPlane(
                 node, storage, group, listening.map { LoopBound($0, on: $0.context.loop) },
-                brokerStorage)
+                brokerStorage, socketServer)
         } catch {
-            for listener in listeners { listener.close() }
+            socketServer.stop()
+            metricsListener?.close()
             throw error
         }
+        self.metricsListener = metricsListener
+        controlPlane.publisher.dynamicConfigs.listeners = socketServer
         cluster = LoopBound(controlPlane, on: node.world.metadataLoop)
         logMaintenance = LoopBound(
             LogMaintenanceScheduler(
@@ -160,7 +171,8 @@ public final class BrokerServer: Sendable {
 
     private static func makeControlPlane(
         _ node: Node, _ storage: NodeStorage, _ group: ShardGroup,
-        _ listenerShard: LoopBound<any MetadataListener>?, _ brokerStorage: BrokerStorage
+        _ listenerShard: LoopBound<any MetadataListener>?, _ brokerStorage: BrokerStorage,
+        _ socketServer: SocketServer
     ) throws(StartError) -> ControlPlane {
         let shards = group.metadataListeners
         let configuration = node.boundConfiguration
@@ -176,14 +188,20 @@ public final class BrokerServer: Sendable {
         } catch {
             throw StartError(error.description)
         }
-        if node.authConfig.needsCredentials {
+        if configuration.securityProtocols.values.contains(where: { $0 != .plaintext }) {
+            // The node needs its current credentials and certificates before it can receive any metadata.
+            let stored: MetadataImage
             do throws(MetadataStoreError) {
-                let credentials = try quorum.storedCredentials(storage.bootstrap)
-                for shard in shards { shard.post { $0.credentialsChanged(credentials) } }
-                listenerShard?.post { $0.credentialsChanged(credentials) }
+                stored = try quorum.storedSecurityMetadata(
+                    of: configuration.nodeID, storage.bootstrap)
             } catch {
                 throw StartError(error.description)
             }
+            node.dynamicConfig.applyAtStartup(
+                DynamicConfigs(of: configuration.nodeID, in: stored), to: socketServer)
+            let credentials = stored.scramCredentials
+            for shard in shards { shard.post { $0.credentialsChanged(credentials) } }
+            listenerShard?.post { $0.credentialsChanged(credentials) }
         }
         let controller = configuration.isController ? makeController(node, quorum, storage) : nil
         var registration: BrokerLifecycleManager.Registration?
@@ -230,34 +248,10 @@ public final class BrokerServer: Sendable {
         return driver
     }
 
-    private static func listen(
-        _ node: Node, _ shards: [LoopBound<Shard>], _ listenerShard: LoopBound<Shard>?,
-        _ storage: BrokerStorage, _ table: APITable
-    ) throws(StartError) -> [any Listener] {
-        let configuration = node.configuration
-        var listeners: [any Listener] = []
-        do throws(NetworkError) {
-            for endpoint in configuration.controllerListeners {
-                let context = ListenerContext(name: endpoint.listener, kind: .controller)
-                let serving = listenerShard.map { [$0] } ?? shards
-                listeners.append(try listen(on: endpoint, context, node, serving, table))
-            }
-            for endpoint in configuration.brokerListeners {
-                let context = ListenerContext(name: endpoint.listener, kind: .broker)
-                listeners.append(try listen(on: endpoint, context, node, shards, table))
-            }
-            if let http = try listenForMetrics(node, storage) { listeners.append(http) }
-        } catch {
-            for listener in listeners { listener.close() }
-            throw StartError(listenErrorMessage(error))
-        }
-        return listeners
-    }
-
     /// Starts the metrics listener. If the default address is in use, the node logs a warning and runs without it.
     private static func listenForMetrics(
         _ node: Node, _ storage: BrokerStorage
-    ) throws(NetworkError) -> (any Listener)? {
+    ) throws(StartError) -> (any Listener)? {
         guard let address = node.configuration.httpListener else { return nil }
         do throws(NetworkError) {
             return try MetricsServer.listen(
@@ -266,7 +260,9 @@ public final class BrokerServer: Sendable {
                 transport: node.world.transport, source: .of(node, storage))
         } catch {
             let isDefault = node.configuration.settings.fromFile["http.listener"] == nil
-            guard isDefault, error.kind == .addressInUse else { throw error }
+            guard isDefault, error.kind == .addressInUse else {
+                throw StartError(SocketServer.message(for: error))
+            }
             node.log.warn(
                 "metricsListenerDisabled",
                 [
@@ -278,78 +274,18 @@ public final class BrokerServer: Sendable {
         }
     }
 
-    private static func listen(
-        on endpoint: Endpoint, _ context: ListenerContext, _ node: Node,
-        _ shards: [LoopBound<Shard>], _ table: APITable
-    ) throws(NetworkError) -> any Listener {
-        let settings = node.configuration.settings
-        var options = SocketOptions(
-            framing: .lengthPrefixed(limit: node.configuration.requestMaxBytes),
-            tls: node.security.tls(of: endpoint.listener),
-            sendBufferBytes: settings.int("socket.send.buffer.bytes"),
-            receiveBufferBytes: settings.int("socket.receive.buffer.bytes"),
-            backlog: settings.int("socket.listen.backlog.size"),
-            idleTimeout: node.configuration.connectionsMaxIdle,
-            rejectionThreshold: node.configuration.limitsConnections(to: context)
-                ? .rejectingClients : .rejectingAllConnections)
-        options.usesDescriptorReserve = {
-            shards[0].take().connectionManager.expectsBrokers(on: context)
-        }
-        options.connectionRejected = {
-            shards[0].take().context.metrics.network.listener(context.name).connectionRejected(
-                .descriptors)
-        }
-        // Two listeners may share a port if each has an address family of its own (KIP-797).
-        let endpoints = node.configuration.brokerListeners + node.configuration.controllerListeners
-        options.wildcardIsDualStack =
-            endpoint.port == 0 || endpoints.count { $0.port == endpoint.port } == 1
-        let listener = try node.world.transport.listen(
-            host: endpoint.host, port: endpoint.port, options: options,
-            loops: shards.map(\.loop)
-        ) { connection in
-            guard let bound = shards.first(where: { $0.loop === connection.loop }) else {
-                preconditionFailure("A connection was accepted on a loop that has no shard.")
-            }
-            // Reject clients until the broker has caught up, because it would report an empty cluster.
-            guard context.kind == .controller || node.isOpen else { return nil }
-            let shard = bound.take()
-            return shard.connectionManager.admit(connection, to: context) {
-                RequestDispatcher(listener: context, shard: shard, table: table)
-            }
-        }
-        node.boundPorts.withLock { $0[endpoint.listener] = listener.port }
-        if endpoint.port == 0 {
-            node.log.info(
-                "portAssigned", ["listener": endpoint.listener, "port": Int(listener.port)])
-        }
-        return listener
-    }
-
-    private static func listenErrorMessage(_ error: NetworkError) -> String {
-        switch error.kind {
-        case .addressInUse:
-            "\(error.address) is in use by another process. Stop that process, or change "
-                + "listeners (or http.listener) on this node."
-        case .addressNotAvailable, .unresolvable:
-            "\(error.address) is not an address of this machine. Correct listeners. If clients "
-                + "use another host name, listen on 0.0.0.0 and set advertised.listeners."
-        case .notPermitted:
-            "\(error.address) cannot be bound by this user. Choose a port above 1023."
-        default: error.description
-        }
-    }
-
     // MARK: Stopping
 
     /// Performs a controlled shutdown. Calls `done`, on any loop, when the process may exit.
     public func stop(_ done: @escaping @Sendable () -> Void) {
         let logMaintenance = logMaintenance
-        let listeners = listeners
+        let (socketServer, metricsListener) = (socketServer, metricsListener)
         node.log.info("stopping", ["node": node.configuration.nodeID.rawValue])
         cluster.post { controlPlane in
             let epoch = controlPlane.lifecycle?.epoch ?? .none
             controlPlane.shutDown {
-                for listener in listeners { listener.close() }
+                socketServer.stop()
+                metricsListener?.close()
                 logMaintenance.take().closeLogs(epoch: epoch, done)
             }
         }

@@ -25,7 +25,7 @@ package final class BrokerLifecycleManager {
         package let brokerID: BrokerID
         package let clusterID: String
         package var incarnationID: UUID
-        package let endpoints: [Endpoint]
+        package var endpoints: [Endpoint]
         package let features: [(name: String, levels: ClosedRange<Int16>)]
         package let rack: Identifier?
         /// The log directories, including failed ones whose ID is known. Heartbeats report which have failed.
@@ -95,6 +95,9 @@ package final class BrokerLifecycleManager {
     private var isHeartbeatInFlight = false
     /// True if another heartbeat was requested while one was in flight.
     private var mustRepeat = false
+    /// The endpoints in the controller's registration of this broker.
+    private var registeredEndpoints: [Endpoint] = []
+    private var isUpdateInFlight = false
     private var hasServed = false
     /// True if heartbeats request that this broker be fenced, because its storage is stalled.
     private var wantsFence = false
@@ -147,6 +150,13 @@ package final class BrokerLifecycleManager {
 
     private func register() {
         guard !isStopped else { return }
+        registeredEndpoints = registration.endpoints
+        channel.send(
+            makeRegistrationRequest(), versions: Self.registrationVersions, timeout: .seconds(5)
+        ) { [weak self] in self?.handleRegistrationResponse($0) }
+    }
+
+    private func makeRegistrationRequest() -> BrokerRegistrationRequest {
         var request = BrokerRegistrationRequest()
         request.brokerID = registration.brokerID.rawValue
         request.clusterID = registration.clusterID
@@ -169,9 +179,40 @@ package final class BrokerLifecycleManager {
         request.rack = registration.rack
         request.logDirs = registration.directories.map(\.uuid)
         request.previousBrokerEpoch = registration.previousEpoch.rawValue
+        return request
+    }
+
+    /// Advertises `endpoints` from now on, after a dynamic config has changed the listeners.
+    func advertise(_ endpoints: [Endpoint]) {
+        registration.endpoints = endpoints
+        updateRegistration()
+    }
+
+    /// Sends changed endpoints to the controller. A registration with the same incarnation ID keeps the broker's epoch
+    /// and fencing state. Each successful heartbeat retries an update that has failed.
+    private func updateRegistration() {
+        let endpoints = registration.endpoints
+        guard endpoints != registeredEndpoints, epoch != .none, !isUpdateInFlight, !isShuttingDown,
+            !isStopped
+        else { return }
+        isUpdateInFlight = true
+        var request = makeRegistrationRequest()
+        request.logDirs.removeAll { id in offlineDirectories.contains { $0.uuid == id } }
         channel.send(
-            request, versions: Self.registrationVersions, timeout: .seconds(5)
-        ) { [weak self] in self?.handleRegistrationResponse($0) }
+            request, versions: Self.registrationVersions, timeout: Self.heartbeatTimeoutMin
+        ) { [weak self] result in
+            self?.isUpdateInFlight = false
+            switch result {
+            case .success(let response) where response.errorCode == .none:
+                self?.registeredEndpoints = endpoints
+            case .success(let response): self?.logUpdateFailure(response.errorCode.name)
+            case .failure(let error): self?.logUpdateFailure("\(error)")
+            }
+        }
+    }
+
+    private func logUpdateFailure(_ cause: String) {
+        node.log.write(.warn, "registrationUpdateFailed", peer: "controller", ["cause": cause])
     }
 
     private func handleRegistrationResponse(_ result: Result<BrokerRegistrationResponse, PeerError>)
@@ -276,6 +317,7 @@ package final class BrokerLifecycleManager {
                 lease.heartbeatSucceeded(sentAt: sentAt)
             }
             applyHeartbeatResponse(response)
+            updateRegistration()
             if mustRepeat { sendHeartbeat() }
         case .staleBrokerEpoch, .brokerIdNotRegistered:
             node.log.warn("registrationLost", ["cause": response.errorCode])

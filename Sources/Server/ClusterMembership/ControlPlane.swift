@@ -133,6 +133,7 @@ package final class ControlPlane {
         lifecycle.appliedOffset = { [weak self] in self?.publisher.appliedOffset ?? .none }
         lifecycle.quorumFailureCause = { [weak self] in self?.quorum.clusterIDMismatch }
         lifecycle.registered = { [weak self] epoch in self?.registered(epoch) }
+        publisher.dynamicConfigs.endpointsChanged = { [weak lifecycle] in lifecycle?.advertise($0) }
         lifecycle.unfenced = { [weak self] in self?.serving?() }
         lifecycle.failed = { [weak self] in self?.failed?($0) }
         stalls.checked = { [weak self] needsFencing in

@@ -106,7 +106,7 @@ package final class ForwardingManager {
             frame.bytes(data)
             let bytes = frame.finish()
             barrier.wait { [weak self] in
-                self?.finish(context) { $0.respond(pieces: [.bytes(bytes)]) }
+                self?.finish(context) { Self.relay(bytes, to: $0) }
             }
         case .success(let response) where response.errorCode == .notController:
             retry(forwarded)
@@ -122,6 +122,32 @@ package final class ForwardingManager {
             } else {
                 retry(forwarded)
             }
+        }
+    }
+
+    /// Sends the controller's response frame to the client. The frame is unchanged, unless the client exceeds its
+    /// request quota on this broker and the response must report the throttle time.
+    private static func relay(_ frame: SharedBytes, to context: RequestContext) {
+        if context.requestThrottleTime > .zero,
+            let type = MessageCatalogue.responses.first(where: {
+                $0.apiKey == context.header.apiKey
+            }),
+            let response = decode(type, frame, version: context.version)
+        {
+            context.respond(response)
+        } else {
+            context.respond(pieces: [.bytes(frame)])
+        }
+    }
+
+    private static func decode<Response: ResponseMessage>(
+        _ type: Response.Type, _ frame: SharedBytes, version: Int16
+    ) -> (any ResponseMessage)? {
+        do throws(DecodeError) {
+            return try decodeResponse(type, version: version, from: frame.suffix(from: 4)).message
+        } catch {
+            // The client reports the malformed response.
+            return nil
         }
     }
 

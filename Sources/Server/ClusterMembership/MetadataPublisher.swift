@@ -18,6 +18,7 @@ package final class MetadataPublisher {
     private let shards: [LoopBound<any MetadataListener>]
     /// The shard of the controller listeners, which owns no partitions.
     var listenerShard: LoopBound<any MetadataListener>?
+    package let dynamicConfigs: DynamicConfigPublisher
     private var replay = MetadataBatchLoader()
     /// The last replayed offset, including the records of an open metadata transaction.
     package private(set) var replayedOffset = Offset.none
@@ -47,6 +48,12 @@ package final class MetadataPublisher {
         lastOffset = node.metrics.gauge(MetricCatalog.brokerMetadataOffset)
         lastTimestamp = node.metrics.gauge(MetricCatalog.brokerMetadataTimestamp)
         failures = node.metrics.counter(MetricCatalog.metadataApplyErrors)
+        dynamicConfigs = DynamicConfigPublisher(node: node)
+        dynamicConfigs.released = { [weak self] isLate in
+            // A shard reloads all settings with the first image after a snapshot.
+            if isLate { for shard in shards { shard.post { $0.snapshotLoaded() } } }
+            self?.arm()
+        }
     }
 
     /// True if replayed ACL changes have not been published to the shards yet.
@@ -89,6 +96,9 @@ package final class MetadataPublisher {
         }
         replayedOffset = position.lastOffset
         hasACLChanges = hasACLChanges || records.contains(where: \.changesAcls)
+        if records.contains(where: { $0.changesDynamicConfigs(of: node.configuration.nodeID) }) {
+            dynamicConfigs.hasChanges = true
+        }
         for record in records where record.changesCredentials {
             hasNewCredentials = true
             logCredentialChange(record)
@@ -116,6 +126,7 @@ package final class MetadataPublisher {
         replay = MetadataBatchLoader()
         hasACLChanges = true
         hasNewCredentials = true
+        dynamicConfigs.hasChanges = true
         for shard in shards { shard.post { $0.snapshotLoaded() } }
         replayRecords(records, endingAt: position)
     }
@@ -152,6 +163,12 @@ package final class MetadataPublisher {
         publishACLs()
         publishCredentials()
         guard isOpen else { return }
+        // A controller-only node publishes while it replays its log, which may contain outdated configs.
+        if !replay.isInTransaction, node.configuration.isBroker || replayedOffset.next >= storedEnd
+        {
+            dynamicConfigs.publish(replay.published)
+        }
+        guard !dynamicConfigs.isHolding else { return }
         let (image, delta) = replay.takeUpdate()
         lastOffset.set(image.position.lastOffset.rawValue)
         lastTimestamp.set(image.position.timestamp.rawValue)

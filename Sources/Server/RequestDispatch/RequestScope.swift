@@ -20,10 +20,13 @@ package struct RequestScope {
         self.connection = connection
     }
 
-    /// Marks the connection as another node's, which exempts it from the `RequestBudget`. Handlers of inter-node
-    /// requests call this. It has no effect if ACLs deny CLUSTER_ACTION to the client.
+    /// Marks the connection as another node's, which exempts it from the `RequestBudget`, and exempts this request from
+    /// the request quota. Handlers of inter-node requests call this. It has no effect if ACLs deny CLUSTER_ACTION to
+    /// the client.
     package func markAsFromNode() {
-        if access?.isAllowed(.clusterAction) != false { connection?.isFromNode = true }
+        guard access?.isAllowed(.clusterAction) != false else { return }
+        connection?.isFromNode = true
+        context.quota?.isExempt = true
     }
 
     /// Counts a Fetch request in the follower or consumer metrics.

@@ -16,6 +16,9 @@ extension Shard: MetadataListener {
         guard !context.isClosed else { return }
         context.image = next
         let placement = replicaManager.placement
+        if delta.changedQuotas || placement.mustReconcile {
+            context.hasRequestQuotas = next.hasQuota(.requestPercentage)
+        }
         guard placement.resolveDuplicateLogs() else { return }
         if placement.mustReconcile {
             brokerSettingsChanged()

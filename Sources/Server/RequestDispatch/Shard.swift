@@ -102,7 +102,7 @@ package final class Shard {
         topicWaiter.topicWaits = []
         fetchSessions.processEnded()
         metadataResponder.removeAll()
-        connectionManager.clientRefresher.removeAll()
+        connectionManager.processEnded()
     }
 }
 

@@ -100,6 +100,8 @@ package final class ClientConnection: ConnectionHandler {
     var kerberosExchange: (any ExternalSASLExchange<KerberosServerStep>)?
     /// The ID by which share sessions refer to this connection. Nil until the connection opens a share session.
     package var shareConnectionID: UInt64?
+    /// The key under which the `ConnectionManager` tracks this connection. Nil if its listener cannot be removed.
+    var trackingID: UInt64?
 
     /// - Parameter identity: The existing identity of a connection that has moved from another event loop.
     init(server: RequestDispatcher, connection: any Connection, _ identity: ClientIdentity? = nil) {
@@ -209,12 +211,14 @@ package final class ClientConnection: ConnectionHandler {
     }
 
     /// Moves the connection to `loop` and restarts the request in `frame` there. Returns false if
-    /// the connection has other pending requests.
+    /// the connection has other pending requests, or if its listener can be removed.
     package func move(
         to loop: any EventLoop, with frame: SharedBytes,
         makeServer: @escaping @Sendable () -> RequestDispatcher
     ) -> Bool {
-        guard isStartingLastRequest, slots.count == 1, !isClosed else { return false }
+        guard isStartingLastRequest, slots.count == 1, !isClosed, trackingID == nil else {
+            return false
+        }
         let identity = identity
         let isMoved = connection.move(to: loop, replaying: [frame]) { connection in
             ClientConnection(server: makeServer(), connection: connection, identity)
@@ -267,6 +271,10 @@ package final class ClientConnection: ConnectionHandler {
             context.header.apiKey, isFollower: isFromFollower && context.header.apiKey == .fetch,
             latency: connection.loop.clock - context.receivedAt, at: connection.loop.now)
         guard !isClosed else { return }
+        if let quota = context.quota {
+            server.metrics.requestQuotas.record(quota, throttleTime: quota.throttleTime)
+            mute(for: quota.throttleTime)
+        }
         precondition(slot >= firstSlot, "A request was completed twice.")
         let index = Int(slot - firstSlot)
         precondition(slots[index] == nil, "A request was completed twice.")

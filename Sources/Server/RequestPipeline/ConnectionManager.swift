@@ -15,6 +15,10 @@ package final class ConnectionManager {
         loop: context.loop, descriptorLimit: context.node.descriptorLimit,
         loopCount: context.node.world.dataLoops.count)
 
+    /// The open connections of the listeners that a dynamic config can remove, by `ClientConnection.trackingID`.
+    private var removable: [UInt64: ClientConnection] = [:]
+    private var nextTrackingID: UInt64 = 0
+
     package init(context: ShardContext) { self.context = context }
 
     /// Applies the connection rate quota and the connection limits to a new connection. Returns the reason to reject
@@ -28,12 +32,52 @@ package final class ConnectionManager {
                 alias: PeerAddress.aclHost(of: address)),
             !context.node.clientQuotas.tryConsumeOne(
                 of: .init(limit: .connectionCreationRate, address: address), rate: rate,
-                burstSeconds: context.quotaBurstSeconds, at: context.loop.now)
+                burstSeconds: context.quotaWindows.burstSeconds, at: context.loop.now)
         {
             return .creationRate
         }
-        guard context.node.configuration.limitsConnections(to: listener) else { return nil }
-        return context.node.connections.admit(address) ? nil : .connectionLimit
+        let limiter = context.node.connections
+        guard limiter.admit(toListener: listener.name) else { return .connectionLimit }
+        if context.node.configuration.limitsConnections(to: listener), !limiter.admit(address) {
+            limiter.release(fromListener: listener.name)
+            return .connectionLimit
+        }
+        return nil
+    }
+
+    /// Removes a closed connection from the connection counts.
+    func connectionClosed(_ connection: ClientConnection) {
+        if let id = connection.trackingID { removable[id] = nil }
+        guard connection.identity.countsTowardsLimit else { return }
+        let listener = connection.server.listener
+        context.node.connections.release(fromListener: listener.name)
+        if context.node.configuration.limitsConnections(to: listener) {
+            context.node.connections.release(PeerAddress.host(of: connection.peer))
+        }
+    }
+
+    /// Closes this shard's connections to listeners that have been removed.
+    package func closeConnections(toListeners names: Set<String>) {
+        for (_, connection) in removable.sorted(by: { $0.key < $1.key })
+        where names.contains(connection.server.listener.name) {
+            connection.close()
+        }
+    }
+
+    /// Drops all connections when a simulated process ends.
+    package func processEnded() {
+        removable = [:]
+        clientRefresher.removeAll()
+    }
+
+    private func trackIfRemovable(_ connection: ClientConnection, on listener: ListenerContext) {
+        let advertised = context.node.configuration.advertisedListeners
+        guard listener.kind == .broker,
+            !advertised.contains(where: { $0.listener == listener.name })
+        else { return }
+        connection.trackingID = nextTrackingID
+        removable[nextTrackingID] = connection
+        nextTrackingID += 1
     }
 
     /// Applies the connection limits to a new connection. Returns its handler, or nil to close it.
@@ -42,7 +86,9 @@ package final class ConnectionManager {
         makeServer: () -> RequestDispatcher
     ) -> ClientConnection? {
         func makeHandler() -> ClientConnection {
-            ClientConnection(server: makeServer(), connection: connection)
+            let handler = ClientConnection(server: makeServer(), connection: connection)
+            trackIfRemovable(handler, on: listener)
+            return handler
         }
         let mayBeBroker = expectsBrokers(on: listener)
         let usesDescriptorReserve =

@@ -31,6 +31,8 @@ public final class RequestContext: Sendable {
     package let principal: Identifier
     /// True if the client authenticated with a delegation token. Such a client may not use the token APIs (KIP-48).
     package let isTokenAuthenticated: Bool
+    /// The request's `request_percentage` accounting, or nil if the client has no such quota.
+    package let quota: RequestQuota?
     private let origin: Origin
     private let onRedirect: (@Sendable (SharedBytes?) -> Void)?
     /// The budget to which the request frame is charged until this object is released.
@@ -52,8 +54,10 @@ public final class RequestContext: Sendable {
         isTokenAuthenticated: Bool = false,
         receivedAt: Instant, origin: Origin,
         onRedirect: (@Sendable (SharedBytes?) -> Void)? = nil, budget: RequestBudget? = nil,
-        responseBudget: ResponseBudget? = nil, reservation: ResponseReservation? = nil
+        responseBudget: ResponseBudget? = nil, reservation: ResponseReservation? = nil,
+        quota: RequestQuota? = nil
     ) {
+        self.quota = quota
         self.responseBudget = responseBudget
         self.reservation = reservation
         self.principal = principal
@@ -84,6 +88,7 @@ public final class RequestContext: Sendable {
         origin = original.origin
         onRedirect = original.onRedirect
         budget = nil
+        quota = original.quota
         responseBudget = original.responseBudget
         reservation = original.reservation
         self.responseFilter = (by: responseFilter, of: original)
@@ -110,9 +115,17 @@ public final class RequestContext: Sendable {
 
     public var version: Int16 { header.requestApiVersion }
 
+    /// The throttle time that the client's `request_percentage` quota requires in the response.
+    package var requestThrottleTime: Duration { quota?.throttleTime ?? .zero }
+
     /// Encodes `response` on the caller's event loop and sends it. `version` defaults to the version of the request.
+    /// The response's throttle time is raised to `requestThrottleTime`.
     public func respond(_ response: some ResponseMessage, version: Int16? = nil) {
-        let response = responseFilter?.by.apply(response) ?? response
+        var response = responseFilter?.by.apply(response) ?? response
+        if let quota {
+            response.throttleTimeMs = max(
+                response.throttleTimeMs, Int32(clamping: quota.throttleTime.inMilliseconds))
+        }
         do throws(EncodeError) {
             let version = version ?? header.requestApiVersion
             switch try encodeOrMeasureResponse(
@@ -188,7 +201,9 @@ public final class RequestContext: Sendable {
     }
 
     /// The user name for quota lookups: the principal without its type prefix.
-    package var user: Identifier {
+    package var user: Identifier { Self.user(of: principal) }
+
+    static func user(of principal: Identifier) -> Identifier {
         principal.utf8.contains(UInt8(ascii: ":")) ? principal.principalName : principal
     }
 

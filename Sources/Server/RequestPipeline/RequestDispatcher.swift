@@ -1,4 +1,5 @@
 package import Bytes
+internal import Model
 internal import Ports
 package import ServerCore
 internal import Telemetry
@@ -65,15 +66,29 @@ package final class RequestDispatcher {
         } catch {
             throw .malformedHeader(error)
         }
-        try dispatcher.dispatch(
-            RequestContext(
-                header: header, body: body, frame: frame, listener: listener,
-                peer: connection.peer, principal: try connection.principal(),
-                isTokenAuthenticated: connection.identity.isTokenAuthenticated,
-                receivedAt: context.loop.now,
-                origin: origin, budget: budget, responseBudget: responseBudget,
-                reservation: reservation),
-            connection: connection)
+        let principal = try connection.principal()
+        let quota =
+            context.hasRequestQuotas && isSubjectToRequestQuota(header.apiKey, on: connection)
+            ? context.requestQuota(of: principal, clientID: header.clientID) : nil
+        let request = RequestContext(
+            header: header, body: body, frame: frame, listener: listener,
+            peer: connection.peer, principal: principal,
+            isTokenAuthenticated: connection.identity.isTokenAuthenticated,
+            receivedAt: context.loop.now,
+            origin: origin, budget: budget, responseBudget: responseBudget,
+            reservation: reservation, quota: quota)
+        guard let quota else { return try dispatcher.dispatch(request, connection: connection) }
+        try quota.measureDispatch { () throws(RequestError) in
+            try dispatcher.dispatch(request, connection: connection)
+        }
+        metrics.requestQuotas.record(quota)
+    }
+
+    /// Returns false for controller listeners and for the requests with which a client authenticates. Handlers exempt
+    /// further requests through `RequestQuota.isExempt`.
+    private func isSubjectToRequestQuota(_ api: ApiKey, on connection: ClientConnection) -> Bool {
+        listener.kind == .broker && !connection.isUnauthenticated && api != .saslHandshake
+            && api != .saslAuthenticate
     }
 
     func recordRejectedRequest(_ error: RequestError, peer: String) {
@@ -95,11 +110,7 @@ package final class RequestDispatcher {
     }
 
     func connectionClosed(_ connection: ClientConnection, _ reason: CloseReason) {
-        if connection.identity.countsTowardsLimit,
-            context.node.configuration.limitsConnections(to: listener)
-        {
-            context.node.connections.release(PeerAddress.host(of: connection.peer))
-        }
+        connectionManager.connectionClosed(connection)
         connectionManager.clientRefresher.unregister(connection)
         if let follower = connection.usage.follower, reason.isByPeer {
             context.controlPlane?.run { $0.followerDisconnected(follower) }

@@ -1,4 +1,3 @@
-internal import Configuration
 package import Metadata
 internal import Model
 internal import Ports
@@ -6,11 +5,14 @@ package import ServerCore
 internal import Wire
 
 extension ShardContext {
-    /// The number of seconds of quota that a client may use in one burst: `quota.window.num` - 1 windows, as in Kafka's
-    /// sampled rate.
-    var quotaBurstSeconds: Double {
-        let windows = brokerSettings.int("quota.window.num")
-        return Double(max(windows - 1, 1) * brokerSettings.int("quota.window.size.seconds"))
+    /// Returns the `request_percentage` accounting for a new request, or nil if its client has no such quota.
+    func requestQuota(of principal: Identifier, clientID: Identifier?) -> RequestQuota? {
+        let user = RequestContext.user(of: principal)
+        return image.quota(.requestPercentage, user: user, clientID: clientID ?? "").map {
+            RequestQuota(
+                percentage: $0.value, sharedBy: $0.share, manager: node.clientQuotas,
+                windows: quotaWindows, on: loop)
+        }
     }
 
     /// Records the bytes that a client produced or fetched, and returns its throttle time.
@@ -25,7 +27,7 @@ extension ShardContext {
         else { return .zero }
         return node.clientQuotas.consume(
             Double(bytes), of: .init(limit: limit, share: found.share), rate: found.value,
-            burstSeconds: quotaBurstSeconds, at: loop.now)
+            burstSeconds: quotaWindows.burstSeconds, at: loop.now)
     }
 
     /// The maximum size in bytes of one fetch by this consumer, which is the burst allowance of its quota.
@@ -34,6 +36,6 @@ extension ShardContext {
             let found = image.quota(
                 .consumerByteRate, user: context.user, clientID: context.header.clientID ?? "")
         else { return .max }
-        return max(Int(saturating: found.value * quotaBurstSeconds), 0)
+        return max(Int(saturating: found.value * quotaWindows.burstSeconds), 0)
     }
 }

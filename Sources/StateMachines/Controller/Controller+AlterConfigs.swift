@@ -109,7 +109,8 @@ extension Controller {
             guard let number = Int32(resource.name.text) else {
                 throw ControllerError(.invalidRequest, "Invalid broker name \(resource.name)")
             }
-            guard draft.image.broker(BrokerID(number)) != nil else {
+            let id = BrokerID(number)
+            guard draft.image.broker(id) != nil || draft.image.controller(id) != nil else {
                 throw ControllerError(
                     .brokerIdNotRegistered, "No broker with id \(number) found.")
             }
@@ -139,21 +140,15 @@ extension Controller {
                 .invalidConfig,
                 "Can't \(name) to key \(entry.name) because its type is not LIST.")
         }
-        let old = SettingKind.entries(present[entry.name] ?? setting.defaultText ?? "")
-        let requested = SettingKind.entries(value)
-        if entry.operation == .subtract {
-            let removed = Set(requested)
-            return old.filter { !removed.contains($0) }.joined(separator: ",")
-        }
-        let existing = Set(old)
-        let appended = (old + requested.filter { !existing.contains($0) }).joined(separator: ",")
-        guard appended.utf8.count <= Int16.max else {
+        let list = entry.operation.applyToList(
+            present[entry.name] ?? setting.defaultText ?? "", entries: value)
+        guard list.utf8.count <= Int16.max else {
             throw ControllerError(
                 .invalidConfig,
                 "Can't APPEND to key \(entry.name) because its value would exceed \(Int16.max) bytes."
             )
         }
-        return appended
+        return list
     }
 
     private func setting(_ name: String, of resource: ConfigResource) -> Setting? {
@@ -166,12 +161,25 @@ extension Controller {
     }
 }
 
+extension ConfigAlteration.Operation {
+    /// Returns the comma-separated `list` without `entries` for SUBTRACT, and otherwise with those that it lacks.
+    public func applyToList(_ list: String, entries: String) -> String {
+        let (old, requested) = (SettingKind.entries(list), SettingKind.entries(entries))
+        if self == .subtract {
+            let removed = Set(requested)
+            return old.filter { !removed.contains($0) }.joined(separator: ",")
+        }
+        let existing = Set(old)
+        return (old + requested.filter { !existing.contains($0) }).joined(separator: ",")
+    }
+}
+
 // MARK: - Checks
 
 extension Controller {
     /// The maximum number of dynamic configs for one broker or for the cluster-wide default. These resources need a
     /// limit because they accept unknown keys.
-    static let configsPerResourceMax = 1_000
+    public static let configsPerResourceMax = 1_000
 
     /// Validates the configs that a resource would have after an alteration. Only the keys in `touched` must be
     /// dynamically updatable.
@@ -240,7 +248,7 @@ extension Controller {
                 .invalidConfig, "A config key or value is longer than \(Int16.max) bytes.")
         }
         do throws(ConfigError) {
-            return try DynamicConfigScope.check(name, value, in: scope)
+            return try DynamicConfigScope.check(name, value, in: scope, allowsVariables: true)
         } catch {
             // Kafka reports invalid broker configs with this code, unlike topic configs (KAFKA-13609).
             throw ControllerError(.invalidRequest, error.description)

@@ -63,6 +63,11 @@ extension MetadataImage {
     /// Whether any quota is configured.
     public var hasQuotas: Bool { !quotas.isEmpty }
 
+    /// Whether any entity has a quota of this type. The cost is proportional to the number of entities.
+    public func hasQuota(_ limit: ClientQuotaType) -> Bool {
+        quotas.contains { $0.value[limit.rawValue] != nil }
+    }
+
     /// Returns the quota that applies to a client and the group that shares it. The most specific entity wins: names
     /// take precedence over defaults, and users over client ids (KIP-55).
     public func quota(

@@ -19,6 +19,13 @@ extension MetadataRecord {
         }
     }
 
+    /// Whether the record sets or removes a dynamic config of `node` or a cluster-wide default.
+    public func changesDynamicConfigs(of node: BrokerID) -> Bool {
+        guard case .config(let record) = self else { return false }
+        return record.resourceType == ConfigResourceKind.broker.rawValue
+            && (record.resourceName.isEmpty || record.resourceName == Identifier(node: node))
+    }
+
     /// Whether the record sets or removes a SCRAM credential.
     public var changesCredentials: Bool {
         switch self {

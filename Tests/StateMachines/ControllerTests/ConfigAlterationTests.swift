@@ -90,7 +90,7 @@ struct ConfigAlterationTests {
         throws
     {
         var cluster = try cluster()
-        let entry = ConfigAlteration.Entry("ssl.keystore.location", .set, "/k")
+        let entry = ConfigAlteration.Entry("listener.name.ssl.ssl.keystore.location", .set, "/k")
         #expect(alter(&cluster, one, [entry]) == nil)
         let same = cluster.controller.alterConfigs(
             [ConfigAlteration(one, [entry])], validateOnly: false)

@@ -1,4 +1,4 @@
-/// The limits on client connections of a broker (KIP-308, KIP-402). All of them can be changed dynamically.
+/// The limits on client connections of a broker (KIP-308, KIP-402, KIP-612). All of them can be changed dynamically.
 public struct ConnectionLimits: Sendable {
     /// The maximum number of connections to the broker (`max.connections`).
     public let total: Int
@@ -6,6 +6,13 @@ public struct ConnectionLimits: Sendable {
     public let perAddress: Int
     /// The connection limits of individual IP addresses (`max.connections.per.ip.overrides`).
     public let overrides: [String: Int]
+    /// The maximum number of new connections per second to the broker (`max.connection.creation.rate`), or nil if
+    /// there is no limit.
+    public let creationRate: Int?
+    /// The listener-prefixed values of `max.connections`, by listener name in uppercase.
+    public let totalByListener: [String: Int]
+    /// The listener-prefixed values of `max.connection.creation.rate`, by listener name in uppercase.
+    public let creationRateByListener: [String: Int]
 
     /// Reads the current connection limits from `settings`.
     ///
@@ -14,6 +21,11 @@ public struct ConnectionLimits: Sendable {
     public init(_ settings: BrokerSettings, addresses: [String: [String]] = [:]) {
         total = settings.int("max.connections")
         perAddress = settings.int("max.connections.per.ip")
+        let rate = settings.int("max.connection.creation.rate")
+        creationRate = rate < Int32.max ? rate : nil
+        totalByListener = Self.listenerValues(of: "max.connections", in: settings)
+        creationRateByListener = Self.listenerValues(
+            of: "max.connection.creation.rate", in: settings)
         let byHost =
             SettingValidator.connectionCounts(
                 settings.text("max.connections.per.ip.overrides") ?? "")
@@ -22,6 +34,19 @@ public struct ConnectionLimits: Sendable {
             (addresses[host] ?? [host]).map { ($0, limit) }
         }
         overrides = Dictionary(pairs, uniquingKeysWith: { $1 })
+    }
+
+    private static func listenerValues(of setting: String, in settings: BrokerSettings) -> [String:
+        Int]
+    {
+        var values: [String: Int] = [:]
+        for name in settings.listenerPrefixedNames {
+            guard let (listener, bare) = Settings.splitListenerPrefix(name), bare == setting else {
+                continue
+            }
+            values[listener.uppercased()] = settings.explicitValue(name).flatMap { Int($0) }
+        }
+        return values
     }
 
     /// Returns the maximum number of connections from `address`.

@@ -42,13 +42,21 @@ extension NodeConfiguration {
         bootstrapServers = draft.bootstrapServers
         logDirectories = draft.logDirectories
         metadataDirectory = draft.metadataDirectory
+        hostName = draft.resolvedHostName
         warnings = draft.warnings
     }
 
     /// The parser for a node's configuration. Each parsing step reads one group of settings and collects its errors.
     struct NodeConfigurationParser {
         private let resolveHostName: () -> String
-        lazy var hostName = resolveHostName()
+        private(set) var resolvedHostName: String?
+        var hostName: String {
+            mutating get {
+                let name = resolvedHostName ?? resolveHostName()
+                resolvedHostName = name
+                return name
+            }
+        }
         var settings = BrokerSettings()
         var problems: [ConfigError] = []
         var warnings: [ConfigurationWarning] = []

@@ -44,6 +44,9 @@ public struct NodeConfiguration: Sendable {
             ? logDirectories : logDirectories + [metadataDirectory]
     }
 
+    /// The canonical name of this host, if a listener without a host required it to be looked up.
+    let hostName: String?
+
     /// The warnings to log at startup.
     public let warnings: [ConfigurationWarning]
 

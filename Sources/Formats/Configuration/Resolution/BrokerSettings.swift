@@ -11,6 +11,10 @@ public struct BrokerSettings: Sendable {
     /// The canonical values of the dynamic per-broker configuration.
     public private(set) var dynamicPerBroker: [String: String] = [:]
 
+    /// The dynamic values that contain config provider variables, before substitution. DescribeConfigs returns these,
+    /// so that it does not reveal the contents of files and environment variables.
+    private(set) var unresolved = DynamicConfigs()
+
     /// Creates the configuration from static values that have already been validated.
     public init(fromFile: [String: String] = [:]) {
         self.fromFile = fromFile
@@ -22,9 +26,60 @@ public struct BrokerSettings: Sendable {
         clusterDefault: [String: String], perBroker: [String: String]
     ) -> [ConfigError] {
         var problems: [ConfigError] = []
+        unresolved = DynamicConfigs()
         dynamicDefault = Self.validatedOverrides(clusterDefault, scope: .clusterDefault, &problems)
         dynamicPerBroker = Self.validatedOverrides(perBroker, scope: .broker, &problems)
         return problems
+    }
+
+    /// Replaces both dynamic layers like `replaceDynamic(clusterDefault:perBroker:)`, after substituting config
+    /// provider variables (KIP-421). The errors never contain a substituted value.
+    ///
+    /// - Parameter resolved: The result of the substitution for each value that has a variable. A value that has a
+    ///   variable and no entry is left out and reported.
+    public mutating func replaceDynamic(
+        _ configs: DynamicConfigs, resolved: [String: String]
+    ) -> [ConfigError] {
+        func substituted(_ layer: [String: String]) -> [String: String] {
+            layer.compactMapValues { DynamicConfigs.hasVariable($0) ? resolved[$0] : $0 }
+        }
+        let problems = replaceDynamic(
+            clusterDefault: substituted(configs.clusterDefault),
+            perBroker: substituted(configs.perBroker))
+        let variables = configs.entriesWithVariables
+        unresolved.clusterDefault = configs.clusterDefault.filter {
+            DynamicConfigs.hasVariable($0.value) && dynamicDefault[$0.key] != nil
+        }
+        unresolved.perBroker = configs.perBroker.filter {
+            DynamicConfigs.hasVariable($0.value) && dynamicPerBroker[$0.key] != nil
+        }
+        let missing = variables.filter { resolved[$0.value] == nil }.map {
+            ConfigError($0.key, value: "[hidden]", allowed: "a variable that can be resolved")
+        }
+        return problems.map(configs.hidingSubstitutedValue) + missing
+    }
+
+    /// The setting for each group type's assignment interval, with the bounds from `server.properties`.
+    var assignmentIntervalBounds: [(name: String, least: Int, most: Int)] {
+        ["consumer", "share", "streams"].map { type in
+            (
+                "group.\(type).assignment.interval.ms",
+                int("group.\(type).min.assignment.interval.ms"),
+                int("group.\(type).max.assignment.interval.ms")
+            )
+        }
+    }
+
+    /// Limits the dynamic assignment intervals to this broker's bounds, as Kafka does. A stored value can be outside
+    /// them if another broker validated it or if the bounds have changed since.
+    public mutating func clampDynamicValues() {
+        for (name, least, most) in assignmentIntervalBounds {
+            func clamped(_ text: String?) -> String? {
+                text.flatMap { Int($0) }.map { String(max(least, min($0, most))) }
+            }
+            dynamicDefault[name] = clamped(dynamicDefault[name])
+            dynamicPerBroker[name] = clamped(dynamicPerBroker[name])
+        }
     }
 
     private static func validatedOverrides(

@@ -18,7 +18,7 @@ extension Settings {
                 "Maximum load factor of the log cleaner's offset map."),
             .int(
                 "log.cleaner.io.buffer.size", 524_288, valid: .atLeast(0), update: .clusterWide,
-                "Total memory for the log cleaner's I/O buffers, in bytes."),
+                "Total memory for Kafka's log cleaner I/O buffers. Accepted, but has no effect."),
             .double(
                 "log.cleaner.io.max.bytes.per.second", .greatestFiniteMagnitude,
                 update: .clusterWide,
@@ -35,7 +35,8 @@ extension Settings {
                 "Minimum time that a record stays uncompacted."),
             .int(
                 "log.cleaner.threads", 1, valid: .atLeast(0), update: .clusterWide,
-                "Maximum number of concurrent compactions."),
+                "Number of log cleaner threads in Kafka. Martlet accepts it, but runs one per log directory."
+            ),
         ]
     }
 }

@@ -11,7 +11,7 @@ extension Settings {
             .list(
                 "metric.reporters", "org.apache.kafka.common.metrics.JmxReporter",
                 update: .clusterWide,
-                "Classes that report metrics."),
+                "Java classes that report metrics. Accepted, but has no effect."),
             .int(
                 "metrics.num.samples", 2, valid: .atLeast(1),
                 "Number of samples retained to compute a metric."

@@ -38,7 +38,8 @@ extension Settings {
                     + "replica.fetch.wait.max.ms is used. -1 disables the redirect."),
             .int(
                 "num.replica.fetchers", 1, valid: .atLeast(1), update: .clusterWide,
-                "Number of replica fetcher connections per leader."),
+                "Number of replica fetcher threads in Kafka. Martlet accepts it, but fetches on its event loops."
+            ),
             .int(
                 "producer.purgatory.purge.interval.requests", 1000,
                 "Purge interval of the produce purgatory, in requests."),

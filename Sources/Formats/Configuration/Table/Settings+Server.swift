@@ -8,7 +8,7 @@ extension Settings {
                     + "org.apache.kafka.metadata.authorizer.StandardAuthorizer to enforce ACLs."),
             .int(
                 "background.threads", 10, valid: .atLeast(1), update: .clusterWide,
-                "Number of threads for background tasks."),
+                "Number of background threads in Kafka. Accepted, but has no effect."),
             .int("broker.id", -1, "Old name of node.id."),
             .string(
                 "broker.rack", nil,

@@ -28,10 +28,11 @@ extension Settings {
             ),
             .int(
                 "max.connection.creation.rate", .max, valid: .atLeast(0), update: .clusterWide,
-                "Maximum number of new connections per second. Accepted, but has no effect."),
+                "Maximum number of new connections per second to a broker or, with a listener "
+                    + "prefix, to one listener. Further connections wait."),
             .int(
                 "max.connections", .max, valid: .atLeast(0), update: .clusterWide,
-                "Maximum number of connections of a broker. With a listener prefix it has no effect."
+                "Maximum number of connections to a broker or, with a listener prefix, to one listener."
             ),
             .int(
                 "max.connections.per.ip", .max, valid: .atLeast(0), update: .clusterWide,
@@ -39,7 +40,8 @@ extension Settings {
             .string(
                 "max.connections.per.ip.overrides", "", valid: .connectionsByAddress,
                 update: .clusterWide,
-                "Per-address overrides of max.connections.per.ip. Host names are resolved only at startup."
+                "Per-address overrides of max.connections.per.ip. Host names are resolved at startup "
+                    + "and when a dynamic config changes."
             ),
             .int(
                 "num.network.threads", 3, valid: .atLeast(1), update: .clusterWide,

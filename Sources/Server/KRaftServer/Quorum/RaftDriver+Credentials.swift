@@ -1,24 +1,24 @@
 package import InternalRecords
 internal import LogStorage
-internal import Metadata
-internal import Model
+package import Metadata
+package import Model
 internal import Records
-package import ServerCore
 
 extension RaftDriver {
-    /// Returns the SCRAM credentials in the local metadata snapshot and log, including uncommitted records.
+    /// Returns an image with only the SCRAM credentials and the dynamic configs of `node` from the local metadata
+    /// snapshot and log, including uncommitted records.
     ///
     /// Nodes authenticate each other with these credentials until committed metadata is available, because the quorum
     /// could not form otherwise. In a new cluster they come from the `bootstrap` records that formatting wrote.
-    package func storedCredentials(
-        _ bootstrap: [MetadataRecord]
-    ) throws(MetadataStoreError) -> ScramCredentials {
+    package func storedSecurityMetadata(
+        of node: BrokerID, _ bootstrap: [MetadataRecord]
+    ) throws(MetadataStoreError) -> MetadataImage {
         var image = MetadataImage()
         do throws(MetadataBatchError) {
-            try Self.apply(bootstrap, to: &image)
+            try Self.apply(bootstrap, of: node, to: &image)
             if let snapshot = loadedAtStart {
                 image = MetadataImage()
-                try Self.apply(snapshot.records, to: &image)
+                try Self.apply(snapshot.records, of: node, to: &image)
             }
             var next = max(loadedAtStart?.id.offset ?? .zero, store.log.logStartOffset)
             while next < store.log.logEndOffset {
@@ -28,7 +28,8 @@ extension RaftDriver {
                 }
                 for batch in batches {
                     if batch.header.baseOffset >= next {
-                        try Self.apply(try MetadataBatchCodec.decode(batch).records, to: &image)
+                        try Self.apply(
+                            try MetadataBatchCodec.decode(batch).records, of: node, to: &image)
                     }
                     next = max(next, batch.header.nextOffset)
                 }
@@ -36,17 +37,19 @@ extension RaftDriver {
         } catch {
             throw .corrupt(path: store.directory, cause: "\(error)")
         }
-        return image.scramCredentials
+        return image
     }
 
     private static func apply(
-        _ records: [MetadataRecord], to image: inout MetadataImage
+        _ records: [MetadataRecord], of node: BrokerID, to image: inout MetadataImage
     ) throws(MetadataBatchError) {
-        for record in records where record.changesCredentials {
+        for record in records
+        where record.changesCredentials || record.changesDynamicConfigs(of: node) {
             do throws(MetadataReplayError) {
                 _ = try image.apply(record)
             } catch {
-                preconditionFailure("Replaying a credential record must not fail: \(error)")
+                preconditionFailure(
+                    "Replaying a credential or config record must not fail: \(error)")
             }
         }
     }

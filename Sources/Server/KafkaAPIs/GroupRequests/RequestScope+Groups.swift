@@ -5,6 +5,7 @@ internal import Model
 internal import Ports
 internal import RequestDispatch
 internal import RequestPipeline
+internal import ServerCore
 internal import Wire
 
 extension RequestScope {
@@ -22,7 +23,9 @@ extension RequestScope {
         shard.coordinatorManager.withGroupCoordinator(
             groupID, onRejection: { context.respond(response(.error($0))) }
         ) { coordinator in
+            let timer = context.quota?.startTimer()
             coordinator.handle(groupID, { context.respond(response($0)) }, operation)
+            timer?.stop()
         }
     }
 }

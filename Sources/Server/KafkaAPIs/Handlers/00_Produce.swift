@@ -31,6 +31,8 @@ enum ProduceHandler {
         let plan = FlattenedProduceRequest(
             request, version: context.version, image: shard.context.image, connection: connection)
         let acknowledgement = RequiredAcks(rawValue: request.acks)
+        // As in Kafka, a request without a response is exempt, because the client would never see the throttle time.
+        if request.acks == 0 { context.quota?.isExempt = true }
         // Charge the quota before the append, so that the connection stops reading as soon as the client exceeds it.
         let throttleTime = shard.context.charge(context.frame.count, to: context, .producerByteRate)
         let throttleEnd = shard.context.loop.now + throttleTime
@@ -52,7 +54,7 @@ enum ProduceHandler {
         let timeout = Duration.milliseconds(max(Int64(request.timeoutMs), 0))
         shard.appender.produce(
             plan.parts, acknowledgement, version: context.version,
-            deadline: shard.context.loop.now + timeout, for: operation)
+            deadline: shard.context.loop.now + timeout, for: operation, quota: context.quota)
     }
 
     private static func respond(

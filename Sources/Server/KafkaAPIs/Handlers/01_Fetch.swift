@@ -50,7 +50,8 @@ enum FetchHandler {
             reader: reader,
             isByNode: reader.isFollower || request.replicaState.replicaEpoch >= 0,
             minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
-            deadline: shard.context.loop.now + .milliseconds(waitMs(of: request, shard)))
+            deadline: shard.context.loop.now + .milliseconds(waitMs(of: request, shard)),
+            quota: scope.context.quota)
         let (context, connection) = (scope.context, scope.connection)
         if let sessionOwner, sessionOwner != shard.context.index {
             let forwarded = ForwardedFetch(
@@ -95,7 +96,8 @@ enum FetchHandler {
             context.respond { () throws(EncodeError) in
                 try FetchResponseEncoder.render(
                     version: context.version, correlationID: context.header.correlationID,
-                    error: error, sessionID: 0, topics: [], nodes: [])
+                    error: error, sessionID: 0, topics: [], nodes: [],
+                    throttleTime: context.requestThrottleTime)
             }
             completed(.zero)
             return nil
@@ -179,7 +181,7 @@ enum FetchHandler {
             try FetchResponseEncoder.render(
                 version: context.version, correlationID: context.header.correlationID,
                 error: .none, sessionID: use.sessionID, topics: topics.list, nodes: nodes,
-                throttleTime: throttleTime)
+                throttleTime: max(throttleTime, context.requestThrottleTime))
         }
         return throttleTime
     }

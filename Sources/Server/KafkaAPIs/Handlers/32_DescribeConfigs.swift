@@ -140,11 +140,8 @@ extension DescribeConfigsHandler.NodeConfigView {
     /// Captures the state that DescribeConfigs needs from a controller and its metadata image.
     init(_ node: Node, _ image: MetadataImage) {
         let id = node.configuration.nodeID
-        var settings = node.configuration.settings
         // Ignore invalid dynamic configs here. They were reported when the node applied the metadata.
-        _ = settings.replaceDynamic(
-            clusterDefault: image.dictionary(of: ConfigResource(.broker, "")),
-            perBroker: image.dictionary(of: ConfigResource(.broker, Identifier(node: id))))
+        let settings = node.dynamicConfig.settings(with: DynamicConfigs(of: id, in: image)).settings
         self.init(nodeID: id, image: image, settings: settings, logging: node.logging)
     }
 }

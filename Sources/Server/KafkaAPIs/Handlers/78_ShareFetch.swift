@@ -179,7 +179,7 @@ enum ShareFetchHandler {
                 .init(
                     correlationID: context.header.correlationID,
                     lockTimeout: shard.shares.settings(of: member.group).lockDuration,
-                    throttleTime: throttleTime),
+                    throttleTime: max(throttleTime, context.requestThrottleTime)),
                 partitions, nodes: leaders.endpoints)
         }
         return throttleTime

@@ -33,12 +33,14 @@ enum ControllerAPIs {
     private static let forwarded: [APIEntry] = [
         adminEntry(.createTopics, 2...7, by: CreateTopicsHandler.handler),
         adminEntry(.deleteTopics, 1...6, by: DeleteTopicsHandler.handler),
-        adminEntry(.alterConfigs, 0...2, AlterConfigsHandler.handle),
+        adminEntry(
+            .alterConfigs, 0...2, AlterConfigsHandler.handle, forward: BrokerConfigValidator.forward
+        ),
         adminEntry(.createPartitions, 0...3, by: CreatePartitionsHandler.handler),
         adminEntry(.electLeaders, 0...2, ElectLeadersHandler.handle),
         adminEntry(
             .incrementalAlterConfigs, 0...1, IncrementalAlterConfigsHandler.handle,
-            localResponse: LoggerLevels.alter, forward: TLSConfigChangeValidator.forward),
+            localResponse: LoggerLevels.alter, forward: BrokerConfigValidator.forward),
         adminEntry(.alterPartitionReassignments, 0...1, AlterPartitionReassignmentsHandler.handle),
         adminEntry(.listPartitionReassignments, 0...0, ListPartitionReassignmentsHandler.handle),
         adminEntry(.createAcls, 1...3, CreateAclsHandler.handle),

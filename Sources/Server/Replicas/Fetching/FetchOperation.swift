@@ -1,7 +1,7 @@
 internal import Bytes
 package import Model
 internal import Ports
-internal import ServerCore
+package import ServerCore
 
 /// The request-level parameters of a fetch, like Kafka's `FetchParams`.
 package struct FetchParams: Sendable {
@@ -12,10 +12,14 @@ package struct FetchParams: Sendable {
     package let minBytes: Int
     package let maxBytes: Int
     package let deadline: Instant
+    /// The quota that is charged for the time spent reading, if any.
+    let quota: RequestQuota?
 
     package init(
-        reader: FetchClient, isByNode: Bool, minBytes: Int, maxBytes: Int, deadline: Instant
+        reader: FetchClient, isByNode: Bool, minBytes: Int, maxBytes: Int, deadline: Instant,
+        quota: RequestQuota? = nil
     ) {
+        self.quota = quota
         self.reader = reader
         self.isByNode = isByNode
         self.minBytes = minBytes
@@ -147,16 +151,22 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
         phase = .reading(missing: partsByShard.count)
         let reader = params.reader
         let limit = params.maxBytes
+        let quota = params.quota
         for (shard, parts) in partsByShard {
             guard shard != home.context.index else {
-                handleReadResults(
-                    home.read(parts, for: reader, limit: limit, isFirstRead: isFirstRead))
+                let quotaTimer = quota?.startTimer()
+                let indexedResults = home.read(
+                    parts, for: reader, limit: limit, isFirstRead: isFirstRead)
+                quotaTimer?.stop()
+                handleReadResults(indexedResults)
                 continue
             }
             let me = LoopBound(self, on: home.context.loop)
             home.peers[shard].runCoalesced { replicaManager in
+                let quotaTimer = quota?.startTimer()
                 let indexedResults = replicaManager.read(
                     parts, for: reader, limit: limit, isFirstRead: isFirstRead)
+                quotaTimer?.stop()
                 me.runCoalesced { $0.handleReadResults(indexedResults) }
             }
         }

@@ -140,7 +140,7 @@ extension RecordAppender {
     /// Dispatches the per-partition data of a Produce request to the event loops that own the partitions.
     package func produce(
         _ parts: [PartitionProduceRequest], _ acknowledgement: RequiredAcks, version: Int16,
-        deadline: Instant, for operation: ProduceOperation
+        deadline: Instant, for operation: ProduceOperation, quota: RequestQuota? = nil
     ) {
         let bound = LoopBound(operation, on: context.loop)
         let isSmallRequest = parts.reduce(0) { $0 + $1.weight } <= Self.smallRequestWeightMax
@@ -149,10 +149,16 @@ extension RecordAppender {
                 parts: parts, acknowledgement: acknowledgement, version: version,
                 deadline: deadline, operation: bound)
             if isSmallRequest {
-                peers[owner].runCoalesced { $0.produce(batch) }
+                peers[owner].runCoalesced { $0.produce(batch, chargedTo: quota) }
             } else {
-                peers[owner].run { $0.produce(batch) }
+                peers[owner].run { $0.produce(batch, chargedTo: quota) }
             }
         }
+    }
+
+    private func produce(_ batch: ShardProduceRequest, chargedTo quota: RequestQuota?) {
+        let timer = quota?.startTimer()
+        produce(batch)
+        timer?.stop()
     }
 }

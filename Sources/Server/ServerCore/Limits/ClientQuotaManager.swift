@@ -43,6 +43,16 @@ public final class ClientQuotaManager: Sendable {
         }
     }
 
+    /// Consumes `amount` tokens like `consume`, but limits the deficit to one burst.
+    func consumeWithBoundedDeficit(
+        _ amount: Double, of key: Key, rate: Double, burstSeconds: Double, at now: Instant
+    ) -> Duration {
+        withBucket(of: key, rate: rate, burstSeconds: burstSeconds, at: now) { bucket in
+            bucket.consume(amount, overdrawingUpTo: burstSeconds)
+            return bucket.throttleTime
+        }
+    }
+
     /// Consumes one token. Returns false if no token is available.
     public func tryConsumeOne(of key: Key, rate: Double, burstSeconds: Double, at now: Instant)
         -> Bool

@@ -17,10 +17,16 @@ struct TokenBucket {
             self = TokenBucket(tokens: rate * seconds, rate: rate, lastRefill: now)
             return
         }
-        let elapsed = Double((now - lastRefill).inMilliseconds) / 1000
+        let elapsed = Double((now - lastRefill).inNanoseconds) / 1e9
         guard elapsed > 0 else { return }
         tokens = min(rate * seconds, tokens + elapsed * rate)
         lastRefill = now
+    }
+
+    /// Consumes `amount` tokens, but overdraws the bucket by at most `rate * seconds`. Callers that cap the throttle
+    /// time use this, because their deficit could otherwise grow without limit.
+    mutating func consume(_ amount: Double, overdrawingUpTo seconds: Double) {
+        tokens = max(tokens - amount, -max(rate * seconds, 1))
     }
 
     /// Whether the bucket has refilled completely by `now`.

@@ -6,6 +6,7 @@ public import Wire
 public final class NetworkMetrics {
     private let registry: Metrics
     private let paused: Counter
+    public let requestQuotas: RequestQuotaMetrics
     private var limits: [RequestLimit: Counter] = [:]
     private var listeners: [String: ListenerMetrics] = [:]
     /// The request counters by API, version and sender (follower or client), created on first use.
@@ -15,6 +16,7 @@ public final class NetworkMetrics {
 
     init(registry: Metrics) {
         self.registry = registry
+        requestQuotas = RequestQuotaMetrics(registry: registry)
         paused = registry.counter(MetricCatalog.readsPaused)
         for limit in RequestLimit.allCases {
             limits[limit] = registry.counter(MetricCatalog.requestLimitsReached, limit.rawValue)
@@ -86,6 +88,7 @@ public final class ListenerMetrics {
     private let reauthentications: Counter
     private let failedReauthentications: Counter
     private let sessionsExpired: Counter
+    private let acceptThrottleTime: Counter
 
     init(_ registry: Metrics, _ name: String) {
         connections = registry.gauge(MetricCatalog.connections, name)
@@ -101,6 +104,7 @@ public final class ListenerMetrics {
         reauthentications = registry.counter(MetricCatalog.reauthentications, name)
         failedReauthentications = registry.counter(MetricCatalog.reauthenticationsFailed, name)
         sessionsExpired = registry.counter(MetricCatalog.sessionsExpired, name)
+        acceptThrottleTime = registry.counter(MetricCatalog.acceptThrottleTime, name)
     }
 
     public func connectionOpened() {
@@ -124,4 +128,7 @@ public final class ListenerMetrics {
         (isReauthentication ? failedReauthentications : failedAuthentications).add()
     }
     public func sessionExpired() { sessionsExpired.add() }
+    public func acceptThrottled(for delay: Duration) {
+        acceptThrottleTime.add(delay.inMilliseconds)
+    }
 }

@@ -7,14 +7,17 @@ public import Telemetry
 
 /// The state that all components of a running node share. It is immutable or synchronized, so any loop can use it.
 public final class Node: Sendable {
+    /// The configuration from `server.properties`. `dynamicConfig` applies the changes that are made at run time.
     public let configuration: NodeConfiguration
+    public let dynamicConfig: DynamicBrokerConfig
     public let world: NodeEnvironment
     public let clusterID: String
     public let logging: Logging
     public let log: Log
     public let metrics: Metrics
     public let processStats: @Sendable () -> ProcessStats?
-    public let security: NodeSecurity
+    /// The current TLS contexts and principal mappings.
+    public var security: NodeSecurity { dynamicConfig.listenerSettings.security }
     /// The lease that allows this broker to serve requests as a partition leader.
     public let lease = SharedLeaseExpiry()
     public let health: NodeHealth
@@ -25,10 +28,10 @@ public final class Node: Sendable {
     public let shareSessions: SynchronizedShareSessions
     /// The limiter for the number of connections. It counts clients, and other nodes that share a listener with
     /// clients.
-    public let connections: ConnectionLimiter
+    public var connections: ConnectionLimiter { dynamicConfig.connections }
     /// The limit of open file descriptors at startup.
     public let descriptorLimit: Int
-    /// The ports that the listeners have bound, by listener name. Written only during startup.
+    /// The ports that the listeners have bound, by listener name.
     public let boundPorts = Mutex<[String: UInt16]>([:])
     /// The memory budget for received client requests.
     public let requestBudget: RequestBudget
@@ -53,7 +56,7 @@ public final class Node: Sendable {
     /// The keys for delegation tokens, or nil if tokens are disabled.
     public let tokenKeys: DelegationTokenKeyCache?
     /// The authentication settings for inbound connections and for this node's outbound connections.
-    public let authConfig: NodeAuthConfig
+    public var authConfig: NodeAuthConfig { dynamicConfig.listenerSettings.authConfig }
     /// The I/O throttle for log compaction (`log.cleaner.io.max.bytes.per.second`). `scrubbingRate` does the same for
     /// the log scrubber (`log.scrub.io.max.bytes.per.second`).
     public let cleaningRate = IOThrottler()
@@ -79,10 +82,10 @@ public final class Node: Sendable {
         configuration: NodeConfiguration, world: NodeEnvironment, clusterID: String,
         logging: Logging,
         metrics: Metrics, security: NodeSecurity,
-        processStats: @escaping @Sendable () -> ProcessStats? = { nil }
+        processStats: @escaping @Sendable () -> ProcessStats? = { nil },
+        resolveVariables: @escaping PropertyResolver = { $0 }
     ) {
         self.processStats = processStats
-        self.security = security
         self.configuration = configuration
         self.world = world
         self.clusterID = clusterID
@@ -90,12 +93,10 @@ public final class Node: Sendable {
         self.metrics = metrics
         log = logging.log("broker")
         health = NodeHealth(dataLoopCount: world.dataLoops.count)
-        authConfig = NodeAuthConfig(configuration, world, log)
+        dynamicConfig = DynamicBrokerConfig(
+            configuration, world: world, security: security, resolver: resolveVariables, log: log)
         coordinatorWork = CoordinatorThreadPool(
             threads: configuration.settings.int("group.coordinator.background.threads"))
-        connections = ConnectionLimiter(
-            configuration.settings,
-            addresses: Self.overrideAddresses(configuration.settings, world.transport, log))
         descriptorLimit = processStats().map { Int(clamping: $0.openFilesMax) } ?? .max
         let bytesMax = configuration.settings.int("queued.max.request.bytes")
         requestBudget = RequestBudget(
@@ -114,9 +115,10 @@ public final class Node: Sendable {
             countMax: configuration.settings.int("group.share.max.share.sessions"))
     }
 
-    /// The configuration with each advertised port 0 replaced by the bound port.
+    /// The current listener configuration, with each advertised port 0 replaced by the bound port.
     public var boundConfiguration: NodeConfiguration {
-        configuration.advertising(boundPorts: boundPorts.withLock { $0 })
+        dynamicConfig.listenerSettings.configuration.advertising(
+            boundPorts: boundPorts.withLock { $0 })
     }
 
     public var state: BrokerState {
@@ -145,45 +147,6 @@ public final class Node: Sendable {
     }
 }
 
-/// The total and per-address connection limits (`max.connections`, KIP-402). Safe to use from any loop.
-public final class ConnectionLimiter: Sendable {
-    private let limits: Mutex<ConnectionLimits>
-    private let addresses: [String: [String]]
-    private let counts = Mutex<(all: Int, byAddress: [String: Int])>((0, [:]))
-
-    /// - Parameter addresses: The addresses of the hosts in `max.connections.per.ip.overrides`, resolved at startup.
-    init(_ settings: BrokerSettings, addresses: [String: [String]] = [:]) {
-        self.addresses = addresses
-        limits = Mutex(ConnectionLimits(settings, addresses: addresses))
-    }
-
-    /// Applies dynamic configs to new connections. Open connections stay open.
-    func settingsChanged(_ settings: BrokerSettings) {
-        limits.withLock { $0 = ConnectionLimits(settings, addresses: addresses) }
-    }
-
-    /// Counts a new connection and returns true, or returns false if it would exceed a limit.
-    public func admit(_ address: String) -> Bool {
-        let (max, ownMax) = limits.withLock { ($0.total, $0.limit(of: address)) }
-        return counts.withLock { counts in
-            let own = counts.byAddress[address, default: 0]
-            guard counts.all < max, own < ownMax else { return false }
-            counts.all += 1
-            counts.byAddress[address] = own + 1
-            return true
-        }
-    }
-
-    /// Removes an admitted connection from the counts after it has closed.
-    public func release(_ address: String) {
-        counts.withLock { counts in
-            counts.all -= 1
-            let left = counts.byAddress[address, default: 1] - 1
-            counts.byAddress[address] = left == 0 ? nil : left
-        }
-    }
-}
-
 /// The expiry time of this broker's `LeadershipLease`, readable from any loop.
 public final class SharedLeaseExpiry: Sendable {
     private let expiry = Atomic<Int64>(0)
@@ -207,28 +170,6 @@ public final class SharedLeaseExpiry: Sendable {
 }
 
 extension Node {
-    /// Resolves `max.connections.per.ip.overrides` to addresses in the format of `Connection.peer`.
-    static func overrideAddresses(
-        _ settings: BrokerSettings, _ transport: any Transport, _ log: Log
-    ) -> [String: [String]] {
-        var addresses: [String: [String]] = [:]
-        for host in ConnectionLimits(settings).overrides.keys.sorted() {
-            do throws(NetworkError) {
-                addresses[host] = try transport.addresses(of: host)
-            } catch {
-                log.warn(
-                    "configuration",
-                    [
-                        "warning": "max.connections.per.ip.overrides: Ignoring \(host), which does "
-                            + "not resolve (\(error.reason)). Correct the name and restart."
-                    ])
-            }
-        }
-        return addresses
-    }
-}
-
-extension Node {
     /// The TLS and SASL settings for this node's connections to other brokers.
     public var interBrokerSecurity: PeerSecurity {
         peerSecurity(by: configuration.interBrokerListener)
@@ -241,7 +182,11 @@ extension Node {
 
     private func peerSecurity(by listener: String) -> PeerSecurity {
         PeerSecurity(
-            tls: security.tls(of: listener), login: authConfig.clientConfig(on: listener), log: log,
+            tls: security.tls(of: listener),
+            login: { [dynamicConfig] in
+                dynamicConfig.listenerSettings.authConfig.clientConfig(on: listener)
+            },
+            log: log,
             clusterID: clusterID)
     }
 }

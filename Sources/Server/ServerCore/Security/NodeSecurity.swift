@@ -14,8 +14,12 @@ public final class NodeSecurity: Sendable {
     private let log: Log
 
     /// Reads the keys and certificates of all encrypted listeners.
+    ///
+    /// - Parameter previous: The settings before a dynamic change. A listener that already exists keeps its TLS
+    ///   context, because its socket and the outbound connections refer to it. `reloadContexts` updates that context.
     public init(
-        _ configuration: NodeConfiguration, _ transport: any Transport, log: Log
+        _ configuration: NodeConfiguration, _ transport: any Transport, log: Log,
+        reusing previous: NodeSecurity? = nil
     ) throws(StartError) {
         var contexts: [String: any TLSContext] = [:]
         var mappings: [String: SSLPrincipalMapper] = [:]
@@ -23,9 +27,12 @@ public final class NodeSecurity: Sendable {
         where security.isEncrypted {
             do {
                 let settings = try configuration.tlsSettings(of: listener)
-                let context = try transport.makeTLSContext(settings)
+                let existing = previous?.contexts[listener]
+                let context = try existing ?? transport.makeTLSContext(settings)
                 contexts[listener] = context
-                Self.logIgnored(configuration.settings, context, listener, log)
+                if existing == nil {
+                    Self.logIgnored(configuration.settings, context, listener, log)
+                }
                 if configuration.ignoresClientAuth(on: listener, configuration.settings) {
                     let warning: String =
                         "ssl.client.auth applies only to SSL listeners. To request client "
@@ -89,10 +96,10 @@ public final class NodeSecurity: Sendable {
 
     // MARK: Certificate reloading
 
-    /// Reconfigures all TLS listeners with `settings` and reloads their key and trust stores (KIP-226). If that fails,
+    /// Applies this configuration to all TLS contexts and reloads their key and trust stores (KIP-226). If that fails,
     /// the listener logs an error and keeps its previous configuration.
-    func settingsChanged(_ settings: BrokerSettings) {
-        let log = log
+    func reloadContexts() {
+        let (settings, log) = (configuration.settings, log)
         for (listener, context) in contexts.sorted(by: { $0.key < $1.key }) {
             do throws(ConfigError) {
                 let wanted = try configuration.tlsSettings(of: listener, settings)
@@ -115,9 +122,10 @@ public final class NodeSecurity: Sendable {
         log.error("certificateReloadFailed", ["listener": listener, "cause": "\(problem)"])
     }
 
-    /// Validates `settings` for all TLS listeners without applying them. `done` receives the error or nil, on any
+    /// Checks that `reloadContexts` would succeed, without changing anything. `done` receives the error or nil, on any
     /// thread.
-    public func check(_ settings: BrokerSettings, done: @escaping @Sendable (String?) -> Void) {
+    func validateReload(done: @escaping @Sendable (String?) -> Void) {
+        let settings = configuration.settings
         var validations: [PendingValidation] = []
         do throws(ConfigError) {
             for (listener, context) in contexts.sorted(by: { $0.key < $1.key }) {
@@ -154,20 +162,22 @@ public final class NodeSecurity: Sendable {
 public struct PeerSecurity: Sendable {
     /// The TLS context, or nil for plaintext.
     let tls: (any TLSContext)?
-    /// The SASL login, or nil if the listener does not use SASL.
-    let login: SASLClientConfig?
+    /// The current SASL login, or nil if the listener does not use SASL. Dynamic configs can change it.
+    var login: SASLClientConfig? { currentLogin() }
+    private let currentLogin: @Sendable () -> SASLClientConfig?
     private let log: Log?
     /// The cluster ID that the peer must report, or nil to accept any. The same applies to `nodeID`.
     private let clusterID: String?
     private var nodeID: BrokerID?
 
     init(
-        tls: (any TLSContext)? = nil, login: SASLClientConfig? = nil, log: Log? = nil,
+        tls: (any TLSContext)? = nil, login: @escaping @Sendable () -> SASLClientConfig? = { nil },
+        log: Log? = nil,
         clusterID: String? = nil
     ) {
         self.clusterID = clusterID
         self.tls = tls
-        self.login = login
+        currentLogin = login
         self.log = log
     }
 

@@ -27,6 +27,9 @@ public final class ShardContext {
     /// The cached value of `fetch.max.bytes`, which every fetch reads.
     public private(set) var fetchMaxBytes: Int
     private static let fetchMaxBytesName = "fetch.max.bytes"
+    public let quotaWindows: QuotaWindows
+    /// True if `image` has a `request_percentage` quota. It is cached because every request reads it.
+    public var hasRequestQuotas = false
     public let timeSliceScheduler: TimeSliceScheduler
     /// True once the logs have been closed for shutdown.
     public var isClosed = false
@@ -42,6 +45,7 @@ public final class ShardContext {
         timeSliceScheduler = TimeSliceScheduler(on: loop)
         brokerSettings = node.configuration.settings
         fetchMaxBytes = node.configuration.settings.int(Self.fetchMaxBytesName)
+        quotaWindows = QuotaWindows(node.configuration.settings)
         authorizer = node.configuration.authorization.map { Authorizer(beforeAclsLoaded: $0) }
         nodeID = node.configuration.nodeID
         metrics = ShardMetrics(registry: node.metrics, shard: index)
@@ -49,22 +53,11 @@ public final class ShardContext {
 
     /// Replaces the dynamic broker configs with those in `image`.
     public func reloadBrokerSettings() {
-        let problems = brokerSettings.replaceDynamic(
-            clusterDefault: dynamicConfigs(of: ""),
-            perBroker: dynamicConfigs(of: "\(nodeID.rawValue)"))
-        if index == 0 {
-            for problem in problems { node.log.warn("dynamicConfigIgnored", ["cause": problem]) }
-            node.security.settingsChanged(brokerSettings)
-            node.connections.settingsChanged(brokerSettings)
-        }
-    }
-
-    private func dynamicConfigs(of broker: Identifier) -> [String: String] {
-        var texts: [String: String] = [:]
-        for (name, value) in image.config(of: ConfigResource(.broker, broker)) {
-            texts[name] = value
-        }
-        return texts
+        let (settings, problems) = node.dynamicConfig.settings(
+            with: DynamicConfigs(of: nodeID, in: image))
+        brokerSettings = settings
+        guard index == 0 else { return }
+        for problem in problems { node.log.warn("dynamicConfigIgnored", ["cause": problem]) }
     }
 }
 

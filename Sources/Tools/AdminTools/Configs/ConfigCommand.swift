@@ -72,11 +72,8 @@ package enum ConfigCommand: Tool {
             let changes = try changes(arguments, host)
             let areCredentials = try ScramConfigs.areCredentialChanges(changes)
             if !areCredentials {
-                for (key, value) in try QuotaConfigs.limits(changes)
-                where value != nil && QuotaConfigs.unenforcedQuotas.contains(key) {
-                    host.output.error(
-                        "WARN: \(key) is stored, but this version does not enforce it.")
-                }
+                // Report malformed quotas before connecting.
+                _ = try QuotaConfigs.limits(changes)
             }
             admin = try await host.admin(arguments)
             lines = [

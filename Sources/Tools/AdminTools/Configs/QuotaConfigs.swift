@@ -23,9 +23,6 @@ enum QuotaConfigs {
         EntityType(kind: .address, singular: "ip", plural: "ips", shown: "ip"),
     ]
 
-    /// The quotas that brokers do not enforce yet.
-    static let unenforcedQuotas = ["request_percentage"]
-
     static let shortFlags = rows.flatMap { row in
         [
             Flag(

@@ -1,0 +1,61 @@
+internal import Model
+internal import TextFormats
+
+extension NodeConfiguration {
+    /// Returns the configuration that results if the dynamic listener, TLS and SASL configs in `dynamic` are written
+    /// into `server.properties`. Call it on the configuration that the node started with.
+    ///
+    /// - Throws: if a node could not start with the result, or if it changes something that is fixed at startup: a
+    ///   controller listener, the security protocol of a listener, or the presence of an advertised listener.
+    public func applyingListenerConfigs(
+        of dynamic: BrokerSettings
+    ) throws(InvalidConfiguration) -> NodeConfiguration {
+        var values = settings.fromFile
+        for layer in [dynamic.dynamicDefault, dynamic.dynamicPerBroker] {
+            values.merge(layer.filter { DynamicConfigs.configuresListeners($0.key) }) { $1 }
+        }
+        guard values != settings.fromFile else { return self }
+        var properties = Properties()
+        for name in values.keys.sorted() { properties[name] = values[name] }
+        let host = hostName ?? (advertisedListeners + advertisedControllerListeners).first?.host
+        let result = try Self.parse(properties, hostName: host ?? "localhost")
+        var problems = result.securityProtocolChanges(since: self)
+        func require(_ isSatisfied: Bool, _ allowed: String) {
+            guard !isSatisfied else { return }
+            problems.append(ConfigError("listeners", value: values["listeners"], allowed: allowed))
+        }
+        require(
+            Set(result.controllerListeners) == Set(controllerListeners),
+            "a list with the same controller listeners as in server.properties")
+        for name in advertisedListeners.map(\.listener) {
+            require(
+                result.brokerListeners.contains { $0.listener == name },
+                "a list that includes \(name), because the broker advertises it")
+        }
+        guard problems.isEmpty else { throw InvalidConfiguration(problems) }
+        return result
+    }
+
+    /// Returns an error for each listener that `old` has with another security protocol.
+    public func securityProtocolChanges(since old: NodeConfiguration) -> [ConfigError] {
+        let setting = "listener.security.protocol.map"
+        return old.securityProtocols.sorted { $0.key < $1.key }.compactMap { listener, before in
+            guard let after = securityProtocols[listener], after != before else { return nil }
+            return ConfigError(
+                setting, value: settings.text(setting),
+                allowed:
+                    "a map that keeps \(listener):\(before.name), because the security protocol "
+                    + "of an existing listener cannot change")
+        }
+    }
+
+    /// Whether `other` has the same listeners and SASL settings, so that only its TLS settings can differ.
+    public func hasSameAuthentication(as other: NodeConfiguration) -> Bool {
+        func withoutTLS(_ settings: BrokerSettings) -> [String: String] {
+            settings.fromFile.filter {
+                Settings.broker(withListenerPrefix: $0.key)?.name.hasPrefix("ssl.") != true
+            }
+        }
+        return withoutTLS(settings) == withoutTLS(other.settings)
+    }
+}

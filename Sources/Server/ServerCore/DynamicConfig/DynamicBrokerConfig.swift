@@ -1,0 +1,170 @@
+public import Configuration
+public import Metadata
+public import Model
+internal import Ports
+internal import Synchronization
+internal import Telemetry
+
+/// The node-wide effects of dynamic broker configs (KIP-226), like Kafka's `DynamicBrokerConfig`: the values of config
+/// provider variables, the listeners with their TLS and SASL settings, and the connection limits. Each shard applies
+/// the remaining settings itself. Safe to read from any loop, but only one change may be applied at a time.
+///
+/// Listener, TLS and SASL configs are applied together or not at all. If they are invalid, the node logs an error and
+/// keeps the previous ones, and the other configs still apply. See decision 0095.
+public final class DynamicBrokerConfig: Sendable {
+    private struct State {
+        var configs = DynamicConfigs()
+        /// The substituted text of each value in `configs` that has a variable.
+        var resolved: [String: String] = [:]
+        var listeners: ListenerSettings
+    }
+
+    /// The configuration from `server.properties`.
+    let base: NodeConfiguration
+    let world: NodeEnvironment
+    let resolver: PropertyResolver
+    let log: Log
+    let connections: ConnectionLimiter
+    private let baseAddresses: [String: [String]]
+    private let state: Mutex<State>
+    private let applier: BackgroundWorker
+    /// The thread for validation. It is separate so that a request that names an unreadable file cannot delay metadata.
+    let validator: BackgroundWorker
+
+    init(
+        _ configuration: NodeConfiguration, world: NodeEnvironment, security: NodeSecurity,
+        resolver: @escaping PropertyResolver, log: Log
+    ) {
+        base = configuration
+        self.world = world
+        self.resolver = resolver
+        self.log = log
+        baseAddresses = ConnectionLimiter.overrideAddresses(
+            configuration.settings, world.transport, log)
+        connections = ConnectionLimiter(configuration.settings, addresses: baseAddresses)
+        let listeners = ListenerSettings(
+            configuration: configuration, security: security,
+            authConfig: NodeAuthConfig(configuration, world, log))
+        state = Mutex(State(listeners: listeners))
+        applier = BackgroundWorker(world.fileSystem, directory: configuration.metadataDirectory)
+        validator = BackgroundWorker(world.fileSystem, directory: configuration.metadataDirectory)
+    }
+
+    var listenerSettings: ListenerSettings { state.withLock { $0.listeners } }
+
+    /// Returns the node's settings with `configs` applied, and the configs that were left out because they are invalid.
+    /// Variables have the values from the last change that was applied. Does not block.
+    public func settings(with configs: DynamicConfigs) -> (
+        settings: BrokerSettings, problems: [ConfigError]
+    ) {
+        var settings = base.settings
+        let problems = settings.replaceDynamic(configs, resolved: state.withLock { $0.resolved })
+        settings.clampDynamicValues()
+        return (settings, problems)
+    }
+
+    // MARK: Applying
+
+    /// Applies `configs` and returns true if that needs no blocking I/O. Otherwise it changes nothing and returns
+    /// false, and the caller must use `apply`.
+    public func applyWithoutBlocking(_ configs: DynamicConfigs) -> Bool {
+        let current = state.withLock { $0 }
+        let hasBaseListeners =
+            current.listeners.configuration.settings.fromFile == base.settings.fromFile
+        guard hasBaseListeners, !configs.needsBlockingIO, !current.configs.needsBlockingIO else {
+            return false
+        }
+        state.withLock { $0.configs = configs }
+        connections.setLimits(
+            ConnectionLimits(settings(with: configs).settings, addresses: baseAddresses))
+        current.listeners.security.reloadContexts()
+        return true
+    }
+
+    /// Applies `configs` on a background thread, and then calls `done` on any thread.
+    public func apply(
+        _ configs: DynamicConfigs, to listeners: any ListenerManager,
+        done: @escaping @Sendable () -> Void
+    ) {
+        applier.perform { [self] in
+            guard let next = prepare(configs) else { return done() }
+            // A connection must never outlive the security settings of its listener, so close before replacing them.
+            listeners.closeListeners(absentFrom: next.configuration) { [self] in
+                applier.perform { [self] in
+                    install(next)
+                    listeners.openListeners(of: next.configuration)
+                    done()
+                }
+            }
+        }
+    }
+
+    /// Applies the configs from the local metadata log before the event loops start, so that the node connects to the
+    /// controllers with its current credentials. New listeners are bound by the first call of `apply`. Blocks on I/O.
+    public func applyAtStartup(_ configs: DynamicConfigs, to listeners: any ListenerManager) {
+        guard configs.needsBlockingIO, let next = prepare(configs) else { return }
+        listeners.closeListeners(absentFrom: next.configuration) {}
+        install(next)
+    }
+
+    /// Resolves the variables and applies the connection limits. Returns the new listener settings, or nil if they are
+    /// invalid.
+    private func prepare(_ configs: DynamicConfigs) -> ListenerSettings? {
+        let (resolved, problems) = configs.resolveVariables(over: base.settings, by: resolver)
+        for problem in problems { log.error("configVariableUnresolved", ["cause": problem]) }
+        let inUse = Set(configs.entriesWithVariables.map(\.value))
+        state.withLock { state in
+            state.configs = configs
+            // A variable whose source has become unreadable keeps its last value.
+            state.resolved = state.resolved.filter { inUse.contains($0.key) }.merging(resolved) {
+                $1
+            }
+        }
+        let settings = settings(with: configs).settings
+        let addresses = ConnectionLimiter.overrideAddresses(settings, world.transport, log)
+        connections.setLimits(ConnectionLimits(settings, addresses: addresses))
+        do throws(StartError) {
+            return try listenerSettings.changed(
+                to: listenerConfiguration(settings, configs), world, log)
+        } catch {
+            log.error(
+                "listenerConfigsIgnored",
+                [
+                    "cause": error.description,
+                    "remedy": "The node keeps its previous listener, TLS and SASL settings. "
+                        + "Correct or delete the dynamic configs.",
+                ])
+            return nil
+        }
+    }
+
+    /// Returns the node's configuration with the dynamic listener configs of `settings`, which derive from `configs`.
+    func listenerConfiguration(
+        _ settings: BrokerSettings, _ configs: DynamicConfigs
+    ) throws(StartError) -> NodeConfiguration {
+        do throws(InvalidConfiguration) {
+            return try base.applyingListenerConfigs(of: settings)
+        } catch {
+            throw StartError(configs.message(for: error.problems))
+        }
+    }
+
+    private func install(_ next: ListenerSettings) {
+        state.withLock { $0.listeners = next }
+        next.security.reloadContexts()
+    }
+}
+
+extension DynamicConfigs {
+    /// Reads the dynamic configs of `node` from the cluster metadata.
+    public init(of node: BrokerID, in image: MetadataImage) {
+        self.init(
+            clusterDefault: image.dictionary(of: ConfigResource(.broker, "")),
+            perBroker: image.dictionary(of: ConfigResource(.broker, Identifier(node: node))))
+    }
+
+    /// Returns one message for `problems` that reveals no value from a config provider.
+    func message(for problems: [ConfigError]) -> String {
+        problems.map { hidingSubstitutedValue(in: $0).description }.joined(separator: "; ")
+    }
+}
