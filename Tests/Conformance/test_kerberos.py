@@ -116,13 +116,13 @@ class Kerberos(unittest.TestCase):
             self.skipTest(reason)
         command = java_client.command(PROGRAMS, "Login")
         command[1:1] = ["-Dseconds=7", self.cluster.options]
-        before = self.metric("failed_reauthentication")
+        before = self.metric("failed_reauthentication"), self.metric("expired_connections_killed")
         done = subprocess.run(
             [*command, self.cluster.bootstrap, "open", "security.protocol=SASL_PLAINTEXT",
              "sasl.kerberos.service.name=kafka", f"sasl.jaas.config={self.kdc.jaas('ann')}"],
             capture_output=True, text=True, timeout=180)
         self.assertEqual(done.stdout.strip(), "done", done.stderr[-3000:])
-        self.assertEqual(self.metric("failed_reauthentication"), before)
+        self.assertEqual((self.metric("failed_reauthentication"), self.metric("expired_connections_killed")), before)
 
     def test_librdkafka_authenticates_with_a_ticket_cache(self):
         self.kdc.run("kinit", "-k", "-t", self.kdc.keytab("ann"), "ann")
@@ -143,7 +143,13 @@ class Kerberos(unittest.TestCase):
 
     def test_client_with_a_keytab_replaces_its_ticket_before_it_expires(self):
         self.kdc.add("brief", lifetime="8 seconds")
-        self.produce_until(self.kdc.jaas("brief"), lambda: self.kdc.tickets_issued("brief") >= 3)
+        # The producer re-authenticates until well after its first ticket has expired.
+        end = time.monotonic() + 15
+        self.produce_until(self.kdc.jaas("brief"), lambda: time.monotonic() > end)
+        self.assertGreater(self.kdc.tickets_issued("brief"), 1)
+
+    def test_nodes_share_one_ticket_among_their_connections(self):
+        self.assertLessEqual(self.kdc.tickets_issued(BROKER), len(self.cluster.nodes))
 
     def test_client_renews_the_ticket_in_its_ticket_cache(self):
         self.kdc.add("cached", lifetime="15 seconds")
@@ -156,6 +162,17 @@ class Kerberos(unittest.TestCase):
     def test_broker_accepts_tickets_for_a_key_added_to_its_keytab(self):
         self.kdc.rotate_key(BROKER)
         self.assertIn("open", self.topics(self.kdc.jaas("ann")))
+
+    def test_brokers_authenticate_clients_while_the_kdc_is_down(self):
+        cache = self.kdc.path("offline.cache")
+        self.kdc.run("kinit", "-k", "-t", self.kdc.keytab("ann"), "-c", cache, "ann")
+        jaas = f'com.sun.security.auth.module.Krb5LoginModule required useTicketCache=true ticketCache="{cache}";'
+        # This stores the service ticket in the cache.
+        self.topics(jaas)
+        self.kdc.stop()
+        self.addCleanup(self.kdc.start)
+        self.assertIn("open", self.topics(jaas))
+        self.assertIn("Cannot contact any KDC", self.cluster.tool(self.kdc.jaas("bob"), "topics", "--list").stderr)
 
     def test_malformed_gssapi_tokens_fail_authentication(self):
         for token in b"", b"\x60", b"\x60\x84\xff\xff\xff\xff", bytes(range(256)) * 100:

@@ -25,7 +25,7 @@ class KDC:
         os.makedirs(directory)
         self.config = self.path("krb5.conf")
         self.environment = {
-            **os.environ, "PATH": PATH, "KRB5_CONFIG": self.config, "KRB5_KDC_PROFILE": self.config,
+            **os.environ, "PATH": PATH, "KRB5_CONFIG": self.config, "KRB5_KDC_PROFILE": os.devnull,
             "KRB5CCNAME": self.path("default.cache")}
         with open(self.config, "w") as file:
             file.write(f"""

@@ -64,7 +64,14 @@ internal import Ports
         var keytab = login.keytab ?? ""
         if keytab.isEmpty { keytab = try unsafe text(ckerberos_default_keytab(context)) }
         let cache = "MEMORY:martlet:\(login.principal ?? ""):\(keytab)"
-        try unsafe output(ckerberos_acquire_initiator(context, login.principal, keytab, cache))
+        do throws(LoginError) {
+            try unsafe output(ckerberos_acquire_initiator(context, login.principal, keytab, cache))
+        } catch {
+            guard !error.isRetriable else { throw error }
+            throw LoginError(
+                "\(error). Check that the keytab \(keytab) is readable and has the current key of "
+                    + "\(login.principal ?? "the principal").")
+        }
     }
 
     /// Renews the ticket in the login's ticket cache if that is due, and returns the time until the next check.

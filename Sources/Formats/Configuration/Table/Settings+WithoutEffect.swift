@@ -63,6 +63,14 @@ extension Settings {
             ]
         ),
         (
+            "Martlet schedules the renewal of tickets and tokens by the window factor alone",
+            [
+                "sasl.kerberos.kinit.cmd", "sasl.kerberos.min.time.before.relogin",
+                "sasl.kerberos.ticket.renew.jitter", "sasl.login.refresh.buffer.seconds",
+                "sasl.login.refresh.min.period.seconds", "sasl.login.refresh.window.jitter",
+            ]
+        ),
+        (
             "it selects a part of Java's security library, and Martlet uses OpenSSL",
             [
                 "ssl.keymanager.algorithm", "ssl.secure.random.implementation",
