@@ -84,7 +84,11 @@ def program(name, **options):
         partial = tempfile.mkdtemp(dir=cache_directory())
         subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-proc:none", "-cp",
                         ":".join(jars()), "-d", partial, source], check=True, timeout=300)
-        os.rename(partial, classes)
+        # A concurrent run may have compiled the same program.
+        if os.path.isdir(classes):
+            shutil.rmtree(partial)
+        else:
+            os.rename(partial, classes)
     return java(name, classes=classes, **options)
 
 

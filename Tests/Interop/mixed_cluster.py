@@ -240,7 +240,7 @@ class MixedCluster(Cluster):
 
 
 class SecureCluster(MixedCluster):
-    """A cluster with SCRAM over TLS for brokers and clients, mutual TLS for controllers, and ACLs.
+    """A cluster with SCRAM over TLS for brokers and clients, mutual TLS for controllers, JKS stores and ACLs.
 
     librdkafka clients authenticate as a user who needs ACLs. Nodes, tools and Java clients are a super user.
     """
@@ -249,16 +249,15 @@ class SecureCluster(MixedCluster):
         super().__init__(**options)
         certificates = Certificates(os.path.join(self.directory, "certificates"))
         certificates.make("node")
-        keys, trusted = certificates.stores("node")
-        trust = {
-            "ssl.truststore.type": "PKCS12", "ssl.truststore.location": trusted, "ssl.truststore.password": "secret"}
+        keys, trusted = (self.convert_to_jks(store) for store in certificates.stores("node"))
+        trust = {"ssl.truststore.location": trusted, "ssl.truststore.password": "secret"}
         login = scram("node", "node-secret")
         for node in self.nodes.values():
             listeners = node.properties["listeners"].replace("PLAINTEXT://", "SASL://")
             node.write_config(**trust, **{
                 "listeners": listeners, "advertised.listeners": listeners, "inter.broker.listener.name": "SASL",
                 "listener.security.protocol.map": "SASL:SASL_SSL,CONTROLLER:SSL",
-                "ssl.keystore.type": "PKCS12", "ssl.keystore.location": keys, "ssl.keystore.password": "secret",
+                "ssl.keystore.location": keys, "ssl.keystore.password": "secret",
                 "listener.name.controller.ssl.client.auth": "required",
                 "ssl.principal.mapping.rules": "RULE:^CN=([^,]+),.*$/$1/,DEFAULT",
                 "sasl.enabled.mechanisms": "SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512",
@@ -270,6 +269,14 @@ class SecureCluster(MixedCluster):
         self.client |= {
             **sasl, "ssl.ca.location": certificates.authority, "sasl.username": "ann", "sasl.password": "ann-secret"}
         write_properties(self.client_properties, {**sasl, **trust, "sasl.jaas.config": login})
+
+    @staticmethod
+    def convert_to_jks(store):
+        """Returns the path of a copy of a PKCS12 store in Kafka's default format."""
+        subprocess.run(
+            ["keytool", "-importkeystore", "-srckeystore", store, "-srcstorepass", "secret", "-deststoretype", "JKS",
+             "-destkeystore", f"{store}.jks", "-deststorepass", "secret"], check=True, capture_output=True, timeout=120)
+        return f"{store}.jks"
 
     def start(self, *implementations):
         super().start(*implementations)

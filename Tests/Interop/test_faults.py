@@ -112,7 +112,8 @@ class MixedFaults(InteropTest):
             self.cluster.cut_off(node.number)
             peer = next(peer for peer in self.cluster.brokers if peer is not node)
             wait_until(f"{node} to be fenced", lambda: self.is_fenced(node, according_to=peer))
-            self.workload.wait_for_progress()
+            # A client of the isolated node that gets no error, such as a share consumer, can stay there until the end.
+            self.workload.idempotent.wait_each_partition(TIMEOUT)
             self.cluster.reconnect(node.number)
         self.workload.verify()
 

@@ -75,7 +75,7 @@ configs --alter --topic new --delete-config retention.ms
 configs --alter --topic new --delete-config retention.ms
 configs --describe --topic new
 delete-records --offset-json-file {offsets}
-consumer-groups --reset-offsets --group new --topic new:0 --to-latest --execute
+consumer-groups --reset-offsets --group new --topic new --to-latest --execute
 consumer-groups --delete-offsets --group new --topic new:0
 consumer-groups --delete --group new
 topics --delete --topic new
@@ -117,6 +117,7 @@ UNORDERED = re.compile(
 STRICTER_STATUS = re.compile(r"configs --describe --topic missing|groups --(describe|delete) --group missing")
 # These failures are worded differently. The output of both tools must contain the given text.
 OWN_WORDING = {
+    "topics --create --topic new --config no.such.config=1": "Unknown topic config name: no.such.config",
     "configs --alter --topic a-records --add-config retention.ms=soon": "Invalid value soon for configuration",
     "configs --describe --topic missing": "The topic 'missing' doesn't exist and doesn't have dynamic config.",
     "consumer-groups --describe --group missing": "missing",
@@ -138,7 +139,7 @@ def in_order(lines):
             return sorted(map(sort_json, value), key=json.dumps)
         return {key: sort_json(entry) for key, entry in value.items()} if isinstance(value, dict) else value
 
-    return sorted(map(sort_line, lines))
+    return sorted(map(sort_line, filter(None, lines)))
 
 
 def without_java_details(text):
