@@ -15,9 +15,33 @@ from cluster import Cluster, run  # noqa: E402
 from wire import Connection  # noqa: E402
 
 NONE, UNKNOWN_TOPIC, INVALID_REQUEST, UNKNOWN_TOPIC_ID = 0, 3, 42, 100
-TOPIC_DENIED, GROUP_DENIED = 29, 30
+NOT_LEADER, TOPIC_DENIED, GROUP_DENIED = 6, 29, 30
 WRONG_STATE, NO_SESSION, WRONG_EPOCH, TOO_MANY_SESSIONS = 121, 122, 123, 133
 ACCEPT, RELEASE, RENEW = 1, 2, 4
+
+
+class IsolatedLeader(unittest.TestCase):
+    def test_share_fetch_at_an_isolated_leader_fails_with_not_leader_or_follower(self):
+        cluster = Cluster(3)
+        self.addCleanup(cluster.stop)
+        cluster.start(120).create_topic("t")
+        described = run("topics", "--bootstrap-server", cluster.bootstrap, "--describe", "--topic", "t").stdout
+        topic = base64.urlsafe_b64decode(re.search(r"TopicId: (\S+)", described)[1] + "==")
+        leader = int(re.search(r"Leader: (\d+)", described)[1])
+        link = Connection(f"127.0.0.1:{cluster.port(leader)}")
+        self.addCleanup(link.close)
+        for node in cluster.nodes.values():
+            if node.number != leader:
+                node.pause()
+        errors, deadline = None, time.monotonic() + 60
+        while errors != [NOT_LEADER]:
+            self.assertLess(time.monotonic(), deadline, errors)
+            response = link.ask(
+                "ShareFetch", 2, GroupId="g", MemberId="one", ShareSessionEpoch=0, MaxWaitMs=200, MinBytes=1,
+                MaxBytes=1 << 20, MaxRecords=100, BatchSize=100, ShareAcquireMode=0, IsRenewAck=False,
+                Topics=[{"TopicId": topic, "Partitions": [{"PartitionIndex": 0, "AcknowledgementBatches": []}]}],
+                ForgottenTopicsData=[])
+            errors = [part["ErrorCode"] for entry in response["Responses"] for part in entry["Partitions"]]
 
 
 class ShareFetch(unittest.TestCase):

@@ -55,6 +55,10 @@ package final class SharePartitionManager {
             if let rejection = partition.validateEpochAndRole(currentLeaderEpoch: .none) {
                 return (part.index, SharePartitionResult(rejection: rejection))
             }
+            // New records arrive only at the successor of an isolated leader, so the member must find that broker.
+            guard !replicaManager.isIsolatedLeader(of: part.key) else {
+                return (part.index, SharePartitionResult(error: .notLeaderOrFollower))
+            }
             // Do not add a member without a share session, because nothing would ever remove it.
             let known = groups[request.member.group]?[part.key]
             guard
