@@ -129,8 +129,11 @@ let stateMachines: [Target] = [
     module("Raft", in: "StateMachines", uses: ["Bytes", "Model", "TextFormats"]),
     module("Metadata", in: "StateMachines", uses: ["Model", "InternalRecords"]),
     module(
+        "ClientMetrics", in: "StateMachines",
+        uses: ["Bytes", "Model", "Compression", "Patterns", "Configuration"]),
+    module(
         "Controller", in: "StateMachines",
-        uses: ["Bytes", "Model", "InternalRecords", "Configuration", "Metadata"]),
+        uses: ["Bytes", "Model", "InternalRecords", "Configuration", "Metadata", "ClientMetrics"]),
     module("Replication", in: "StateMachines", uses: ["Model"], optimize: .speed),
     module(
         "ProducerState", in: "StateMachines", uses: ["Bytes", "Model", "Records"], optimize: .speed),
@@ -201,7 +204,7 @@ let server: [Target] = [
         uses: [
             "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Records",
             "Patterns", "Cryptography", "SASL", "Configuration", "Telemetry", "Metadata",
-            "Replication", "Shares", "Security", "LogStorage",
+            "Replication", "Shares", "Security", "LogStorage", "Compression", "ClientMetrics",
         ], optimize: .speed),
     module(
         "KRaftServer", in: "Server",
@@ -239,7 +242,7 @@ let server: [Target] = [
         uses: [
             "Bytes", "Model", "Ports", "Wire", "WireMessages", "Records", "Configuration",
             "Telemetry", "Metadata", "Replication", "ProducerState", "Coordination", "Shares",
-            "LogStorage", "ServerCore", "Replicas", "Coordinators",
+            "LogStorage", "ServerCore", "Replicas", "Coordinators", "Compression",
         ]),
     module(
         "ClusterMembership", in: "Server",
@@ -263,7 +266,7 @@ let server: [Target] = [
             "Controller", "Replication", "ProducerState", "Coordination", "Groups", "Transactions",
             "Shares", "ShareState", "Security", "LogStorage", "ServerCore", "KRaftServer",
             "LogManager", "RequestPipeline", "Replicas", "Coordinators", "ShareDelivery",
-            "ClusterMembership", "RequestDispatch",
+            "ClusterMembership", "RequestDispatch", "Compression", "ClientMetrics",
         ]),
     module(
         "Broker", in: "Server",
@@ -387,6 +390,9 @@ let unitTests: [Target] = [
     tests(
         "TransactionsTests", in: "StateMachines",
         uses: ["Model", "InternalRecords", "Coordination", "Transactions"]),
+    tests(
+        "ClientMetricsTests", in: "StateMachines",
+        uses: ["Bytes", "Model", "Compression", "ClientMetrics"]),
     tests(
         "SharesTests", in: "StateMachines",
         uses: ["Model", "Coordination", "Shares", "TestSupport"]),

@@ -70,6 +70,7 @@ enum ModuleLayers {
 
     /// The imports that a module needs beyond those of its layer.
     private static let additionalImports: [String: ModuleSet] = [
+        "ClientMetrics": ModuleSet(modules: ["Compression", "Patterns"]),
         "ProducerState": ModuleSet(modules: ["Records"]),
         "Security": ModuleSet(modules: ["Cryptography", "SASL"]),
         "LogStorage": ModuleSet(modules: ["Records", "Compression", "ProducerState"]),

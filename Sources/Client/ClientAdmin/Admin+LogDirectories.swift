@@ -25,6 +25,8 @@ public struct LogDirectoryDescription: Hashable, Sendable {
     /// The replicas in this log directory, sorted by topic and partition. A replica that is moving between directories
     /// appears in both.
     public let replicas: [LogDirectoryReplica]
+    /// True if the directory receives no new replicas, because it is listed in `cordoned.log.dirs` (KIP-1066).
+    public internal(set) var isCordoned = false
 }
 
 extension Admin {
@@ -61,6 +63,7 @@ extension Admin {
         return LogDirectoryDescription(
             path: result.logDir, error: result.errorCode,
             totalBytes: result.totalBytes < 0 ? nil : result.totalBytes,
-            usableBytes: result.usableBytes < 0 ? nil : result.usableBytes, replicas: replicas)
+            usableBytes: result.usableBytes < 0 ? nil : result.usableBytes, replicas: replicas,
+            isCordoned: result.isCordoned)
     }
 }

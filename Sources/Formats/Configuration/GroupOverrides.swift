@@ -25,12 +25,9 @@ public enum GroupOverrides {
                 unknownToGroups: name, nearest: Settings.closestName(to: name, in: Settings.group))
         }
         let value = try setting.check(text)
-        // Dead-letter queues (KIP-1191) are not supported. Accepting the setting would wrongly suggest that discarded
-        // records are preserved.
-        if name.hasPrefix("errors.deadletterqueue."), value != setting.defaultText {
+        if name == "errors.deadletterqueue.topic.name", value.hasPrefix("__") {
             throw ConfigError(
-                name, value: value,
-                allowed: "unset, because dead-letter queues are not supported yet")
+                name, value: value, allowed: "a topic name that does not start with __")
         }
         guard let number = Int(value) else { return value }
         if let boundSettingName = boundSettingName("min", of: name),

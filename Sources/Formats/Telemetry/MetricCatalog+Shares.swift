@@ -20,9 +20,24 @@ extension MetricCatalog {
     public static let shareSessionEvictions = MetricDefinition(
         "kafka_server_sharesessioncache_sharesessionevictions_total", .counter,
         "Share sessions evicted because their connection closed.")
+    public static let deadLetterRecords = MetricDefinition(
+        "kafka_server_sharegroupmetrics_deadletterqueuerecordcount_total", .counter,
+        labels: ["group"], "Records written to the dead-letter topic of a share group.")
+    public static let deadLetterRequests = MetricDefinition(
+        "kafka_server_sharegroupmetrics_deadletterqueuetotalproducerequests_total", .counter,
+        labels: ["group"], "Produce requests sent to the dead-letter topic of a share group.")
+    public static let deadLetterFailedRequests = MetricDefinition(
+        "kafka_server_sharegroupmetrics_deadletterqueuefailedproducerequests_total", .counter,
+        labels: ["group"], "Produce requests to the dead-letter topic of a share group that failed."
+    )
+    public static let deadLettersDropped = MetricDefinition(
+        "martlet_share_dead_letters_dropped_total", .counter, labels: ["group"],
+        "Records archived without a dead-letter record, because the topic could not be written.")
 
     static let sharesTable: [MetricDefinition] = [
         shareAcknowledgements, shareLoadTime, shareLockTimeouts, shareRecordsInFlight,
-        sharePartitions, shareSessions, shareSessionEvictions,
+        sharePartitions, shareSessions, shareSessionEvictions, deadLetterRecords,
+        deadLetterRequests,
+        deadLetterFailedRequests, deadLettersDropped,
     ]
 }

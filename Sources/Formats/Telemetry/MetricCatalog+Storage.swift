@@ -42,6 +42,9 @@ extension MetricCatalog {
     public static let offlineDirectories = MetricDefinition(
         "kafka_log_logmanager_offlinelogdirectorycount", .gauge,
         "Log directories that failed; their replicas are offline until a restart.")
+    public static let cordonedDirectories = MetricDefinition(
+        "kafka_log_logmanager_cordonedlogdirectorycount", .gauge,
+        "Log directories that receive no new replicas because of cordoned.log.dirs.")
 
     public static let remainingLogs = MetricDefinition(
         "kafka_log_logmanager_remaininglogstorecover", .gauge, labels: ["dir"],
@@ -65,6 +68,7 @@ extension MetricCatalog {
 
     static let storageTable: [MetricDefinition] = [
         logSize, flushes, flushedFiles, fullDirectories, stalledDirectories, offlineDirectories,
+        cordonedDirectories,
         remainingLogs, remainingSegments,
         maxDirtyPercent, uncleanablePartitions, maxCompactionDelay, cleanerRecopyPercent,
         maxCleanTime, cleanings, cleanerBytes,

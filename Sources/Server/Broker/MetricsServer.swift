@@ -152,7 +152,9 @@ extension MetricsServer.ResponseProviders {
                 MetricSample(MetricCatalog.clusterID, [node.clusterID], 1),
             ]
             let process = node.processStats()?.samples ?? []
-            return PrometheusEncoder.render(node.metrics.snapshot(at: now) + own + process)
+            let clients = node.clientTelemetry.samples(at: now)
+            return PrometheusEncoder.render(
+                node.metrics.snapshot(at: now) + own + process + clients)
         }
     }
 }

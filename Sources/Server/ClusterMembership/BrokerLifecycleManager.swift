@@ -51,8 +51,9 @@ package final class BrokerLifecycleManager {
     /// The supported BrokerRegistration versions. Version 4 is the first that can report a feature whose minimum level
     /// is 0.
     static let registrationVersions: ClosedRange<Int16> = 4...4
-    /// The supported BrokerHeartbeat versions. Version 1 is the first that can report offline directories.
-    static let heartbeatVersions: ClosedRange<Int16> = 1...1
+    /// The supported BrokerHeartbeat versions. Version 1 is the first that can report offline directories, and
+    /// version 2 adds cordoned directories.
+    static let heartbeatVersions: ClosedRange<Int16> = 1...2
     /// The initial backoff after a rejected request. It doubles up to `retryBackoffMax`. The values are small because a
     /// newly elected controller becomes active within milliseconds.
     static let retryBackoff = Duration.milliseconds(2)
@@ -76,6 +77,10 @@ package final class BrokerLifecycleManager {
     var quorumFailureCause: () -> String? = { nil }
     /// The log directories that have failed since startup.
     var offlineDirectories: [DirectoryID] = []
+    /// Returns the cordoned log directories, or nil if `metadata.version` does not support them (KIP-1066).
+    var cordonedDirectories: () -> [DirectoryID]? = { nil }
+    /// The cordoned log directories in the last heartbeat.
+    private var sentCordonedDirectories: [DirectoryID]?
     /// Called with the new broker epoch. The callee must persist it and call `registrationPersisted` before the broker
     /// can be unfenced.
     var registered: ((BrokerEpoch) -> Void)?
@@ -294,11 +299,19 @@ package final class BrokerLifecycleManager {
         request.wantShutDown = isShuttingDown
         request.wantFence = wantsFence
         request.offlineLogDirs = offlineDirectories.filter { $0 != .lost }.map(\.uuid)
+        sentCordonedDirectories = currentCordonedDirectories
+        request.cordonedLogDirs = sentCordonedDirectories?.map(\.uuid)
         let sentAt = loop.now
         channel.send(
             request, versions: Self.heartbeatVersions,
             timeout: max(node.configuration.brokerSessionTimeout, Self.heartbeatTimeoutMin)
         ) { [weak self] in self?.handleHeartbeatResponse($0, sentAt: sentAt) }
+    }
+
+    /// The cordoned log directories to report. Nil until the broker has replayed its registration, because its dynamic
+    /// configs may be stale before that.
+    private var currentCordonedDirectories: [DirectoryID]? {
+        appliedOffset().rawValue >= epoch.rawValue ? cordonedDirectories() : nil
     }
 
     private func handleHeartbeatResponse(
@@ -384,10 +397,14 @@ package final class BrokerLifecycleManager {
         sendHeartbeat()
     }
 
-    /// Handles progress in metadata replay. Sends a heartbeat if the controller may be waiting for the new offset.
+    /// Handles progress in metadata replay. Sends a heartbeat if the controller may be waiting for the new offset,
+    /// or if the cordoned directories have changed.
     func appliedOffsetAdvanced() {
         if epoch != .none, appliedOffset().rawValue >= epoch.rawValue { node.isOpen = true }
-        guard node.state == .recovery || isShuttingDown else { return }
+        guard
+            node.state == .recovery || isShuttingDown
+                || currentCordonedDirectories != sentCordonedDirectories
+        else { return }
         sendHeartbeat()
     }
 

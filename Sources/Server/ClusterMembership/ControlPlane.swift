@@ -132,6 +132,7 @@ package final class ControlPlane {
     private func attachLifecycleManager(_ lifecycle: BrokerLifecycleManager) {
         lifecycle.appliedOffset = { [weak self] in self?.publisher.appliedOffset ?? .none }
         lifecycle.quorumFailureCause = { [weak self] in self?.quorum.clusterIDMismatch }
+        lifecycle.cordonedDirectories = { [weak self] in self?.cordonedDirectories }
         lifecycle.registered = { [weak self] epoch in self?.registered(epoch) }
         publisher.dynamicConfigs.endpointsChanged = { [weak lifecycle] in lifecycle?.advertise($0) }
         lifecycle.unfenced = { [weak self] in self?.serving?() }
@@ -141,6 +142,17 @@ package final class ControlPlane {
             self.lifecycle?.storageChecked(
                 isStalled: needsFencing, hasActivePeer: self.hasActivePeer)
         }
+    }
+
+    /// The IDs of the directories in `cordoned.log.dirs`, or nil if `metadata.version` does not support cordoning.
+    private var cordonedDirectories: [DirectoryID]? {
+        let image = publisher.image
+        guard image.metadataVersion.hasCordonedDirectories else { return nil }
+        let broker = ConfigResource(.broker, Identifier(node: node.configuration.nodeID))
+        let name = CordonedLogDirs.settingName
+        let cordoned = CordonedLogDirs(
+            image.config(name, of: broker) ?? node.configuration.settings.fromFile[name])
+        return storage.directories.filter { $0.id != .lost && cordoned.contains($0.path) }.map(\.id)
     }
 
     /// True if another broker is unfenced and not shutting down.

@@ -73,6 +73,12 @@ extension APITable {
             APIEntry(.shareFetch, 1...2, on: broker, ShareFetchHandler.handle),
             APIEntry(.shareAcknowledge, 1...2, on: broker, ShareAcknowledgeHandler.handle),
         ]
+        entries += [
+            APIEntry(
+                .getTelemetrySubscriptions, 0...0, on: broker,
+                GetTelemetrySubscriptionsHandler.handle),
+            APIEntry(.pushTelemetry, 0...0, on: broker, PushTelemetryHandler.handle),
+        ]
         entries += ControllerAPIs.entries
         return APITable(entries)
     }()

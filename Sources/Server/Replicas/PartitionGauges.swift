@@ -1,3 +1,4 @@
+internal import Configuration
 internal import LogManager
 internal import LogStorage
 internal import Metadata
@@ -19,6 +20,7 @@ package final class PartitionGauges {
     private let atMinISR: Gauge
     private let offline: Gauge
     private let offlineDirectories: Gauge
+    private let cordonedDirectories: Gauge
     private let producers: Gauge
     private let lag: Gauge
     private let requestBytes: Gauge
@@ -40,6 +42,7 @@ package final class PartitionGauges {
         atMinISR = registry.gauge(MetricCatalog.atMinISR)
         offline = registry.gauge(MetricCatalog.offlineReplicas)
         offlineDirectories = registry.gauge(MetricCatalog.offlineDirectories)
+        cordonedDirectories = registry.gauge(MetricCatalog.cordonedDirectories)
         producers = registry.gauge(MetricCatalog.producerIDs)
         lag = registry.gauge(MetricCatalog.fetcherMaxLag, "Replica")
         requestBytes = registry.gauge(MetricCatalog.memoryPoolUsed)
@@ -72,6 +75,9 @@ package final class PartitionGauges {
             requestBytes.set(Int64(used + partialFrames.used))
             let failed = replicaManager.storage.directories.filter(\.isOffline)
             offlineDirectories.set(Int64(failed.count))
+            let cordoned = replicaManager.context.brokerSettings.cordonedLogDirs
+            cordonedDirectories.set(
+                Int64(replicaManager.storage.directories.count { cordoned.contains($0.path) }))
             requestBytesLeft.set(Int64(max(0, budget.limit - used)))
             let responses = [
                 replicaManager.context.node.responseBudget,

@@ -14,12 +14,20 @@ extension Shard: MetadataListener {
     package func apply(_ next: MetadataImage, _ delta: MetadataDelta) {
         // Nothing may be written after the clean shutdown marker.
         guard !context.isClosed else { return }
+        let usedDeadLetterQueues = context.servesDeadLetterQueues
         context.image = next
         let placement = replicaManager.placement
         if delta.changedQuotas || placement.mustReconcile {
             context.hasRequestQuotas = next.hasQuota(.requestPercentage)
         }
         guard placement.resolveDuplicateLogs() else { return }
+        if context.index == 0,
+            placement.mustReconcile
+                || delta.configs.elements.contains(where: { $0.kind == .clientMetrics })
+        {
+            context.node.clientTelemetry.reloadSubscriptions(from: next)
+        }
+        if context.servesDeadLetterQueues != usedDeadLetterQueues { shares.settingsChanged() }
         if placement.mustReconcile {
             brokerSettingsChanged()
             placement.reconcile()
@@ -50,6 +58,7 @@ extension Shard: MetadataListener {
             fetcherManager.brokerChanged(id)
             replicaManager.brokerChanged(id)
             coordinatorManager.brokerChanged(id)
+            shares.brokerChanged(id)
         }
         coordinatorManager.metadataChanged(next, delta)
         topicWaiter.checkTopicWaits()

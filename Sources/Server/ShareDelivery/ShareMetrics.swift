@@ -4,6 +4,19 @@ internal import Telemetry
 
 /// The share group delivery metrics of one loop. Only that loop updates them.
 final class ShareMetrics {
+    /// The dead-letter counters of one share group.
+    struct DeadLetterCounters {
+        let records: Counter
+        let requests: Counter
+        let failedRequests: Counter
+        let dropped: Counter
+    }
+
+    /// The maximum number of groups with their own dead-letter series. Further groups share an empty label.
+    private static let deadLetterGroupsMax = 1_000
+
+    private let registry: Metrics
+    private var deadLettersByGroup: [Identifier: DeadLetterCounters] = [:]
     private let acknowledgements: [AcknowledgeType: Counter]
     private let timeouts: Counter
     private let lostSessions: Counter
@@ -14,6 +27,7 @@ final class ShareMetrics {
     private var longestLoad: Int64 = 0
 
     init(registry: Metrics) {
+        self.registry = registry
         var acknowledgements: [AcknowledgeType: Counter] = [:]
         for type in AcknowledgeType.allCases {
             acknowledgements[type] = registry.counter(
@@ -32,6 +46,20 @@ final class ShareMetrics {
         acknowledgement.forEachCount { type, count in
             acknowledgements[type]?.add(count)
         }
+    }
+
+    func deadLetters(of group: Identifier) -> DeadLetterCounters {
+        if let known = deadLettersByGroup[group] { return known }
+        guard deadLettersByGroup.count < Self.deadLetterGroupsMax || group.isEmpty else {
+            return deadLetters(of: "")
+        }
+        let counters = DeadLetterCounters(
+            records: registry.counter(MetricCatalog.deadLetterRecords, group.text),
+            requests: registry.counter(MetricCatalog.deadLetterRequests, group.text),
+            failedRequests: registry.counter(MetricCatalog.deadLetterFailedRequests, group.text),
+            dropped: registry.counter(MetricCatalog.deadLettersDropped, group.text))
+        deadLettersByGroup[group] = counters
+        return counters
     }
 
     func lockTimedOut() { timeouts.add() }

@@ -52,6 +52,9 @@ final class SharePartitionDriver {
     private var activeWakeupToken: (number: UInt64, at: Instant)?
     private var wakeupTokenCount: UInt64 = 0
 
+    /// True while the `DeadLetterWriter` has a task for this share partition.
+    private var isWritingDeadLetters = false
+
     private var pendingCompletions: [RequestTicket: (ErrorCode) -> Void] = [:]
     private var ticketCount: UInt64 = 0
     private var timer: (id: TimerID, due: Instant)?
@@ -208,7 +211,9 @@ final class SharePartitionDriver {
     }
 
     private func endIfUnused() {
-        guard members.isEmpty, !isLoading, stateMachine?.hasPendingWrite != true else { return }
+        guard members.isEmpty, !isLoading, stateMachine?.hasPendingWrite != true,
+            stateMachine?.hasDeadLetters != true
+        else { return }
         shares.end(self)
     }
 
@@ -345,6 +350,17 @@ final class SharePartitionDriver {
         store()
         armLockTimer()
         wake()
+        guard !isWritingDeadLetters, stateMachine?.hasPersistedDeadLetters == true else { return }
+        isWritingDeadLetters = true
+        shares.deadLetterWriter.enqueue(self)
+    }
+
+    /// Ends a task of the `DeadLetterWriter` and archives the records that it has written or given up.
+    func deadLettersFinished(_ ranges: [Range<Offset>]) {
+        isWritingDeadLetters = false
+        stateMachine?.archiveDeadLetters(ranges)
+        handleStateChange()
+        endIfUnused()
     }
 
     /// Wakes parked fetches after the readable end of the log has advanced.

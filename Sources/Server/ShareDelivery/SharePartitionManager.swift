@@ -25,12 +25,14 @@ package final class SharePartitionManager {
     private static let settingsMax = 1000
     private var count = 0
     let metrics: ShareMetrics
+    let deadLetterWriter: DeadLetterWriter
 
     package init(replicaManager: ReplicaManager, coordinatorManager: CoordinatorManager) {
         context = replicaManager.context
         self.replicaManager = replicaManager
         self.coordinatorManager = coordinatorManager
         metrics = ShareMetrics(registry: context.node.metrics)
+        deadLetterWriter = DeadLetterWriter(context: context, metrics: metrics)
     }
 
     /// The client that reads and writes the state of share partitions.
@@ -154,13 +156,17 @@ package final class SharePartitionManager {
         for driver in partition.sharePartitions { driver.leadershipEnded() }
     }
 
+    /// Handles a change of a broker's registration.
+    package func brokerChanged(_ id: BrokerID) { deadLetterWriter.brokerChanged(id) }
+
     package func settings(of group: Identifier) -> ShareSettings {
         if let known = settings[group] { return known }
         var overrides: [String: String] = [:]
         for (name, value) in context.image.config(of: ConfigResource(.group, group)) {
             overrides[name] = value
         }
-        let newSettings = ShareSettings(context.brokerSettings, overrides: overrides)
+        var newSettings = ShareSettings(context.brokerSettings, overrides: overrides)
+        if !context.servesDeadLetterQueues { newSettings.deadLetterTopic = nil }
         if settings.count >= Self.settingsMax { settings = [:] }
         settings[group] = newSettings
         return newSettings

@@ -1,3 +1,4 @@
+internal import ClientMetrics
 internal import Configuration
 internal import InternalRecords
 public import Metadata
@@ -5,8 +6,11 @@ internal import Model
 
 extension Controller {
     /// Handles IncrementalAlterConfigs (KIP-339). Each resource is changed atomically and independently of the others.
+    ///
+    /// - Parameter isForwarded: False if the client sent the request directly to the controller, so that no broker has
+    ///   validated it.
     public mutating func alterConfigs(
-        _ alterations: [ConfigAlteration], validateOnly: Bool
+        _ alterations: [ConfigAlteration], validateOnly: Bool, isForwarded: Bool = true
     ) -> ControllerResult<[ConfigAlterationResult]> {
         var draft = draft
         let named = DuplicateDetector(alterations.map(\.resource))
@@ -21,6 +25,8 @@ extension Controller {
                         .invalidRequest, "Each resource must appear at most once.")
                 }
                 try apply(alteration, in: &draft)
+                try checkCordonedLogDirs(
+                    of: alteration.resource, in: draft, isForwarded: isForwarded)
             } catch {
                 draft.rollBack(to: before, count)
                 failure = error
@@ -35,7 +41,7 @@ extension Controller {
     /// Handles the legacy AlterConfigs, which replaces all configs of a resource and deletes the keys that it omits.
     public mutating func replaceConfigs(
         _ resources: [(resource: ConfigResource, configs: [(name: String, value: String?)])],
-        validateOnly: Bool
+        validateOnly: Bool, isForwarded: Bool = true
     ) -> ControllerResult<[ConfigAlterationResult]> {
         let alterations = resources.map { resource, configs in
             let named = Set(configs.map(\.name))
@@ -45,7 +51,7 @@ extension Controller {
                 configs.map { .init($0.name, .set, $0.value) }
                     + present.map { .init($0, .delete, nil) })
         }
-        return alterConfigs(alterations, validateOnly: validateOnly)
+        return alterConfigs(alterations, validateOnly: validateOnly, isForwarded: isForwarded)
     }
 
     private func allowsUncleanElection(_ record: MetadataRecord) -> Bool {
@@ -206,7 +212,38 @@ extension Controller {
         for name in touched {
             checked[name] = try check(name, wanted[name], of: resource)
         }
+        if resource.kind == .clientMetrics {
+            do throws(ClientMetricsSubscription.InvalidConfig) {
+                _ = try ClientMetricsSubscription(checked)
+            } catch {
+                throw ControllerError(error.code, error.message)
+            }
+        }
         return checked
+    }
+
+    /// Validates a change of `cordoned.log.dirs` (KIP-1066). The controller does not know the paths of a broker's log
+    /// directories, so a request that bypasses the broker may only remove entries.
+    private func checkCordonedLogDirs(
+        of resource: ConfigResource, in draft: MetadataDraft, isForwarded: Bool
+    ) throws(ControllerError) {
+        let name = CordonedLogDirs.settingName
+        let previous = image.config(name, of: resource)
+        guard resource.kind == .broker, let value = draft.image.config(name, of: resource),
+            value != previous
+        else { return }
+        guard image.metadataVersion.hasCordonedDirectories else {
+            throw ControllerError(
+                .invalidConfig,
+                "The \(name) configuration value cannot be set because it requires "
+                    + "metadata.version >= 4.3-IV0. Upgrade metadata.version first.")
+        }
+        guard isForwarded || CordonedLogDirs(value).isSubset(of: CordonedLogDirs(previous)) else {
+            throw ControllerError(
+                .invalidConfig,
+                "When updating \(name) via controllers, the new value must be a subset of the "
+                    + "current value. Send the request to the broker to cordon more directories.")
+        }
     }
 
     private func check(

@@ -235,6 +235,10 @@ extension Controller {
             if draft.image.broker(broker) == nil {
                 throw rejected("broker \(broker.rawValue), but no such broker is registered.")
             }
+            if draft.image.broker(broker)?.isFullyCordoned == true {
+                throw rejected(
+                    "broker \(broker.rawValue), but all its log directories are cordoned.")
+            }
         }
         if let factor, factor != replicas.count {
             throw rejected(

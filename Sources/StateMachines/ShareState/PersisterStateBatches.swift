@@ -5,7 +5,7 @@ public struct PersisterStateBatch: Equatable, Sendable {
     public let first: Offset
     /// The last offset, inclusive.
     public fileprivate(set) var last: Offset
-    /// The delivery state in Kafka's encoding: 0 is available, 2 is acknowledged and 4 is archived.
+    /// The delivery state in Kafka's encoding: 0 is available, 2 is acknowledged, 3 is archiving and 4 is archived.
     public let deliveryState: Int8
     public let deliveryCount: Int16
 

@@ -7,6 +7,9 @@ struct InFlightBatch: Equatable, Sendable {
     ///     ▲            │           └─► acquired: the acknowledgement could not be persisted
     ///     └────────────┴─► archived: the delivery count limit was reached
     /// ```
+    ///
+    /// If the group has a dead-letter topic, rejected records and those at the delivery count limit pass through
+    /// `archiving` before they are archived.
     enum State: Equatable, Sendable {
         /// Any member may acquire the records.
         case available
@@ -15,6 +18,8 @@ struct InFlightBatch: Equatable, Sendable {
         /// persisted.
         case acknowledging(AcquisitionLock, PersistedRecordState, isSent: Bool)
         case acknowledged
+        /// The records will never be delivered again, but must still be written to the dead-letter topic (KIP-1191).
+        case archiving
         /// The records will never be delivered again.
         case archived
     }
@@ -28,6 +33,8 @@ struct InFlightBatch: Equatable, Sendable {
     /// Whether a state change of these records has been persisted. It tracks only changes that no client request waits
     /// for, such as a lock expiry.
     var persistence = PersistenceStatus.saved
+    /// The reason why the records are archiving, or will be once their acknowledgement is persisted.
+    var deadLetterCause: DeadLetterCause?
 
     enum PersistenceStatus: Sendable {
         case saved
@@ -45,7 +52,7 @@ struct InFlightBatch: Equatable, Sendable {
     var isFinished: Bool {
         switch state {
         case .acknowledged, .archived: true
-        case .available, .acquired, .acknowledging: false
+        case .available, .acquired, .acknowledging, .archiving: false
         }
     }
 
@@ -53,7 +60,15 @@ struct InFlightBatch: Equatable, Sendable {
     func canMergeAfter(_ other: InFlightBatch) -> Bool {
         other.end == first && other.deliveryCount == deliveryCount
             && other.persistence == persistence
-            && other.state == state
+            && other.state == state && other.deadLetterCause == deadLetterCause
+    }
+
+    /// Ends an acquisition that was not acknowledged. The change must be persisted.
+    mutating func release(_ settings: ShareSettings) {
+        let (outcome, cause) = settings.outcome(of: .release, deliveryCount: deliveryCount)
+        state = outcome.state
+        deadLetterCause = cause
+        persistence = .unsaved
     }
 }
 
@@ -67,12 +82,17 @@ struct AcquisitionLock: Equatable, Sendable {
 public enum PersistedRecordState: Int8, Equatable, Sendable {
     case available = 0
     case acknowledged = 2
+    case archiving = 3
     case archived = 4
+
+    /// True if the share partition's start offset may advance past the record.
+    var isFinished: Bool { self == .acknowledged || self == .archived }
 
     var state: InFlightBatch.State {
         switch self {
         case .available: .available
         case .acknowledged: .acknowledged
+        case .archiving: .archiving
         case .archived: .archived
         }
     }

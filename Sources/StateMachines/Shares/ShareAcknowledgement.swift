@@ -12,16 +12,6 @@ public enum AcknowledgeType: Int8, Sendable, CaseIterable {
     case reject = 3
     /// The member needs more time and renews its acquisition lock (KIP-1222).
     case renew = 4
-
-    /// The resulting record state, or nil if the record stays acquired.
-    var outcome: PersistedRecordState? {
-        switch self {
-        case .accept: .acknowledged
-        case .release: .available
-        case .reject, .gap: .archived
-        case .renew: nil
-        }
-    }
 }
 
 /// The acknowledgements for a range of offsets, with one type for the whole range or one per offset.

@@ -18,8 +18,8 @@ extension SharePartition {
             && acknowledgement.parts.contains { $0.range.lowerBound < startOffset })
         for (range, type) in acknowledgement.parts where range.upperBound > startOffset {
             let range = max(range.lowerBound, startOffset)..<range.upperBound
-            if let outcome = type.outcome {
-                beginAcknowledging(range, outcome)
+            if type != .renew {
+                beginAcknowledging(range, type)
                 isDone = false
             } else {
                 renew(range, until: now + settings.lockDuration)
@@ -56,15 +56,16 @@ extension SharePartition {
     }
 
     private mutating func beginAcknowledging(
-        _ range: Range<Offset>, _ outcome: PersistedRecordState
+        _ range: Range<Offset>, _ type: AcknowledgeType
     ) {
-        let deliveryCountLimit = settings.deliveryCountLimit
+        let settings = settings
         inFlightBatches.change(range) { run in
             guard case .acquired(let lock) = run.state else {
                 preconditionFailure("only acquired records can be acknowledged")
             }
-            let isLast = outcome == .available && run.deliveryCount >= deliveryCountLimit
-            run.state = .acknowledging(lock, isLast ? .archived : outcome, isSent: false)
+            let (outcome, cause) = settings.outcome(of: type, deliveryCount: run.deliveryCount)
+            run.state = .acknowledging(lock, outcome, isSent: false)
+            run.deadLetterCause = cause
         }
     }
 
@@ -101,12 +102,11 @@ extension SharePartition {
     @discardableResult
     private mutating func releaseLocks(_ shouldRelease: (AcquisitionLock) -> Bool) -> Bool {
         defer { assertInvariants() }
-        let deliveryCountLimit = settings.deliveryCountLimit
+        let settings = settings
         var first: Offset?
         inFlightBatches.changeAll { run in
             guard case .acquired(let lock) = run.state, shouldRelease(lock) else { return false }
-            run.state = run.deliveryCount >= deliveryCountLimit ? .archived : .available
-            run.persistence = .unsaved
+            run.release(settings)
             first = first ?? run.first
             return true
         }

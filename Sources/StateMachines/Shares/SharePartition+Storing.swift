@@ -41,7 +41,7 @@ extension SharePartition {
         inFlightWriteWaiters = nil
         var free: Offset?
         var due: Instant?
-        let deliveryCountLimit = settings.deliveryCountLimit
+        let settings = settings
         // After a failure, the next write carries the unsaved changes.
         if !isStored { needsWrite = true }
         inFlightBatches.changeAll { run in
@@ -54,10 +54,10 @@ extension SharePartition {
                 run.state = outcome.state
             } else if lock.until > now {
                 run.state = .acquired(lock)
+                run.deadLetterCause = nil
                 due = min(due ?? lock.until, lock.until)
             } else {
-                run.state = run.deliveryCount >= deliveryCountLimit ? .archived : .available
-                run.persistence = .unsaved
+                run.release(settings)
             }
             if run.isAvailable { free = free ?? run.first }
             return true
@@ -85,7 +85,7 @@ extension SharePartition {
 extension InFlightBatch {
     /// True if the batch is acknowledged or archived, or will be once the write that starts now succeeds.
     fileprivate var willBeFinished: Bool {
-        if case .acknowledging(_, let outcome, _) = state { return outcome != .available }
+        if case .acknowledging(_, let outcome, _) = state { return outcome.isFinished }
         return isFinished
     }
 
@@ -96,12 +96,14 @@ extension InFlightBatch {
             return StateBatch(first..<end, outcome, deliveryCount: deliveryCount)
         case .available where isUnsaved:
             return StateBatch(first..<end, .available, deliveryCount: deliveryCount)
+        case .archiving where isUnsaved:
+            return StateBatch(first..<end, .archiving, deliveryCount: deliveryCount)
         case .archived where isUnsaved:
             return StateBatch(first..<end, .archived, deliveryCount: deliveryCount)
         case .acquired where isUnsaved:
             // The records were acquired again before their release was persisted. Persist the released state.
             return StateBatch(first..<end, .available, deliveryCount: deliveryCount - 1)
-        case .available, .acquired, .acknowledging, .acknowledged, .archived:
+        case .available, .acquired, .acknowledging, .acknowledged, .archiving, .archived:
             return nil
         }
     }

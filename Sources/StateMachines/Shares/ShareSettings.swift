@@ -1,5 +1,5 @@
 public import Configuration
-internal import Model
+public import Model
 
 /// The effective delivery settings of a share group: its overrides within the broker's bounds, or the broker defaults
 /// (KIP-932, KIP-1240).
@@ -23,6 +23,10 @@ public struct ShareSettings: Equatable, Sendable {
     public var isReadCommitted = false
     /// Whether members may renew acquisition locks (KIP-1222).
     public var allowsRenewal = true
+    /// The group's dead-letter topic, or nil if it has none (`errors.deadletterqueue.topic.name`, KIP-1191).
+    public var deadLetterTopic: Identifier?
+    /// Whether a dead-letter record has the original key and value (`errors.deadletterqueue.copy.record.enable`).
+    public var copiesDeadLetters = false
 
     public init() {}
 
@@ -41,6 +45,27 @@ public struct ShareSettings: Equatable, Sendable {
         isReadCommitted = text("share.isolation.level") == "read_committed"
         allowsRenewal = text("share.renew.acknowledge.enable") != "false"
         autoOffsetReset = text("share.auto.offset.reset").flatMap(AutoOffsetReset.init) ?? .latest
+        deadLetterTopic = text("errors.deadletterqueue.topic.name").flatMap {
+            $0.isEmpty ? nil : Identifier($0)
+        }
+        copiesDeadLetters = text("errors.deadletterqueue.copy.record.enable") == "true"
+    }
+
+    /// Returns the state of a record after an acknowledgement, and the cause if the record goes to the dead-letter
+    /// topic. An expired lock counts as a release.
+    func outcome(
+        of type: AcknowledgeType, deliveryCount: Int16
+    ) -> (state: PersistedRecordState, cause: DeadLetterCause?) {
+        let cause: DeadLetterCause
+        switch type {
+        case .accept: return (.acknowledged, nil)
+        case .gap: return (.archived, nil)
+        case .release where deliveryCount < deliveryCountLimit: return (.available, nil)
+        case .release: cause = .deliveryCountExceeded
+        case .reject: cause = .rejected
+        case .renew: preconditionFailure("a renewal does not end the acquisition")
+        }
+        return deadLetterTopic == nil ? (.archived, nil) : (.archiving, cause)
     }
 
     /// The delivery count from which records are redelivered in ever smaller sets, to isolate a poison record.

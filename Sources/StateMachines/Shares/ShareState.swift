@@ -27,7 +27,7 @@ public struct ShareState: Equatable, Sendable {
     /// The complete state as one update for the share coordinator, used when nothing else is persisted for the share
     /// partition.
     public var asFullWrite: SharePartitionStateUpdate {
-        let finished = batches.filter { $0.outcome != .available }
+        let finished = batches.filter(\.outcome.isFinished)
         return SharePartitionStateUpdate(
             startOffset: startOffset,
             finishedCount: finished.reduce(0) { $0 + ($1.end - $1.first) }, batches: batches)

@@ -44,19 +44,15 @@ struct GroupOverridesTests {
             ])
     }
 
-    @Test func `dead-letter queue settings for a group are rejected as unsupported`() {
-        let allowed = "must be unset, because dead-letter queues are not supported yet"
+    @Test func `a group's dead-letter topic must not have the name of an internal topic`() {
+        let name = "errors.deadletterqueue.topic.name"
         #expect(
-            problems([
-                "errors.deadletterqueue.copy.record.enable": "true",
-                "errors.deadletterqueue.topic.name": "dlq.orders",
-            ]) == [
-                "Invalid value true for configuration errors.deadletterqueue.copy.record.enable: "
-                    + allowed,
-                "Invalid value dlq.orders for configuration errors.deadletterqueue.topic.name: "
-                    + allowed,
+            problems([name: "dlq.orders", "errors.deadletterqueue.copy.record.enable": "true"])
+                == [])
+        #expect(
+            problems([name: "__orders"]) == [
+                "Invalid value __orders for configuration \(name): must be a topic name that does not start with __"
             ])
-        #expect(problems(["errors.deadletterqueue.topic.name": ""]) == [])
     }
 
     @Test func `a group's session timeout must exceed its heartbeat interval`() {

@@ -1,3 +1,4 @@
+import Configuration
 import Model
 import TestSupport
 import Testing
@@ -33,6 +34,16 @@ struct BrokerStorageTests {
         storage.removeReplica(storage.directories[2])
         storage.removeReplica(storage.directories[2])
         #expect(place(2) == ["/c", "/c"])
+    }
+
+    @Test func `a cordoned log directory is used only if all directories are cordoned`() {
+        let name = TopicPartition("orders", 0)
+        storage.setPreferredLogDirectory(storage.directories[0], for: name)
+        let paths = (0..<3).map { _ in
+            storage.chooseLogDirectory(name, avoiding: CordonedLogDirs("/a, /c"))?.path
+        }
+        #expect(paths == ["/b", "/b", "/b"])
+        #expect(storage.chooseLogDirectory(name, avoiding: CordonedLogDirs("*"))?.path == "/a")
     }
 
     @Test func `a preferred log directory is used only once and only if it is online`() {

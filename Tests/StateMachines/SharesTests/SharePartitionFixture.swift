@@ -166,6 +166,7 @@ final class SharePartitionFixture {
                 case .acquired(let lock): lock.member.text
                 case .acknowledging(let lock, let outcome, _): "\(lock.member)→\(outcome)"
                 case .acknowledged: "acknowledged"
+                case .archiving: "archiving"
                 case .archived: "archived"
                 }
             return "\(run.first.rawValue)-\(run.end.rawValue - 1):\(state)×\(run.deliveryCount)"

@@ -152,6 +152,11 @@ extension NodeConfiguration {
             if logDirectories.isEmpty || logDirectories.contains("") {
                 reject("log.dirs", allowed: "a list of directories without blank entries")
             }
+            if isBroker,
+                let rule = settings.cordonedLogDirs.violatedRule(logDirectories: logDirectories)
+            {
+                reject(CordonedLogDirs.settingName, allowed: rule)
+            }
             metadataDirectory = settings.text("metadata.log.dir") ?? logDirectories.first ?? ""
         }
     }

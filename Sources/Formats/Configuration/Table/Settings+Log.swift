@@ -10,8 +10,7 @@ extension Settings {
                 "Whether an unknown topic is created automatically when a client requests it."),
             .list(
                 "cordoned.log.dirs", "", update: .perBroker,
-                "Log directories that receive no new replicas, or * for all. Accepted, but has "
-                    + "no effect."),
+                "Entries of log.dirs that receive no new replicas, or * for all."),
             .className(
                 "create.topic.policy.class.name", nil,
                 "Policy class that validates new topics."),

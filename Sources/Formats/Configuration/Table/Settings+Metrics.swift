@@ -2,6 +2,14 @@ extension Settings {
     /// The broker settings for metrics and client telemetry.
     @_optimize(none) static var metrics: [Setting] {
         [
+            .boolean(
+                "client.telemetry.enable", false,
+                "Martlet only. Whether clients may push metrics (KIP-714). The metrics endpoint "
+                    + "exports them as kafka_client_…."),
+            .int(
+                "client.telemetry.max.series", 20_000, valid: .within(1...200_000),
+                "Martlet only. Maximum number of metric series that a broker keeps for all clients."
+            ),
             .int(
                 "kafka.metrics.polling.interval.secs", 10, valid: .atLeast(1),
                 "Polling interval of legacy metrics reporters."),

@@ -86,13 +86,10 @@ enum BrokerConfigValidator {
         let context = scope.shard.context
         let ownName = Identifier(node: context.nodeID)
         let isLocal = { (change: Change) in change.resource.isEmpty || change.resource == ownName }
-        for change in changes
-        where !isLocal(change)
-            && change.entries.contains(where: { DynamicConfigs.configuresListeners($0.name) })
-        {
+        for change in changes where !isLocal(change) && change.entries.contains(where: needsOwner) {
             let reason =
-                "Broker \(ownName.text) cannot validate the listener, TLS and SASL configs of another "
-                + "broker. Send the request to that broker."
+                "Broker \(ownName.text) cannot validate the listener, TLS, SASL and log directory "
+                + "configs of another broker. Send the request to that broker."
             return reject((change.resource, reason))
         }
         // The controller rejects a repeated resource, and a resource with too many configs.
@@ -109,6 +106,9 @@ enum BrokerConfigValidator {
                 names.formUnion(apply(change, to: &new.perBroker))
             }
         }
+        if let reason = cordonProblem(old: old, new: new, context.node.configuration) {
+            return reject((ownName, reason))
+        }
         let resource = last.resource
         let complete: (String?) -> Void = { reason in
             if let reason { reject((resource, reason)) } else { scope.forward() }
@@ -117,6 +117,22 @@ enum BrokerConfigValidator {
         context.node.dynamicConfig.validate(changing: old, to: new, names: names) { reason in
             finish.run { $0(reason) }
         }
+    }
+
+    /// Returns true if only the broker that `entry` configures can validate it.
+    private static func needsOwner(_ entry: ConfigAlteration.Entry) -> Bool {
+        DynamicConfigs.configuresListeners(entry.name)
+            || entry.name == CordonedLogDirs.settingName && entry.operation != .delete
+    }
+
+    /// Returns the reason why a changed `cordoned.log.dirs` is invalid for this broker, or nil (KIP-1066).
+    private static func cordonProblem(
+        old: DynamicConfigs, new: DynamicConfigs, _ configuration: NodeConfiguration
+    ) -> String? {
+        let name = CordonedLogDirs.settingName
+        guard let value = new.perBroker[name], value != old.perBroker[name] else { return nil }
+        return CordonedLogDirs(value).violatedRule(logDirectories: configuration.logDirectories)
+            .map { "Invalid value \(value) for configuration \(name): must be \($0)" }
     }
 
     /// Applies `change` to the configs of its resource, and returns the names that it sets or deletes. It skips the

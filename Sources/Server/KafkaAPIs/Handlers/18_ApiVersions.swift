@@ -120,6 +120,10 @@ enum ApiVersionsHandler {
     private static func versions(
         of entry: APIEntry, on listener: ListenerKind, _ shard: Shard
     ) -> ClosedRange<Int16>? {
+        // Like Kafka without a telemetry plug-in, a broker that exports no client metrics hides these APIs.
+        if entry.key == .getTelemetrySubscriptions || entry.key == .pushTelemetry {
+            return shard.context.node.clientTelemetry.isEnabled ? entry.versions : nil
+        }
         guard listener == .broker, entry.key.descriptor?.isForwarded == true,
             let controller = shard.controllerVersions
         else { return entry.versions }

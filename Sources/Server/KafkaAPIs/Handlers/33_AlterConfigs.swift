@@ -2,14 +2,23 @@ internal import Controller
 internal import KRaftServer
 internal import Metadata
 internal import Model
+internal import RequestDispatch
+internal import RequestPipeline
 internal import WireMessages
 
 /// The handler for AlterConfigs (v0 to v2), which replaces all dynamic configs of a resource (KIP-133). Configs that
 /// the request omits revert to their defaults. It runs on the active controller. IncrementalAlterConfigs supersedes
 /// this API (KIP-339).
 enum AlterConfigsHandler {
-    static func handle(
-        _ request: AlterConfigsRequest, version: Int16, _ driver: ControllerDriver,
+    static func handler(_ scope: RequestScope) -> ControllerAPIs.Handler<AlterConfigsRequest> {
+        let isForwarded = scope.context.isForwarded
+        return { request, _, driver, completion in
+            handle(request, isForwarded: isForwarded, driver, completion: completion)
+        }
+    }
+
+    private static func handle(
+        _ request: AlterConfigsRequest, isForwarded: Bool, _ driver: ControllerDriver,
         completion: @escaping (AlterConfigsResponse) -> Void
     ) {
         let resources = request.resources.map { resource in
@@ -20,7 +29,8 @@ enum AlterConfigsHandler {
             )
         }
         driver.execute { controller, _ in
-            controller.replaceConfigs(resources, validateOnly: request.validateOnly)
+            controller.replaceConfigs(
+                resources, validateOnly: request.validateOnly, isForwarded: isForwarded)
         } completion: { outcome in
             var response = AlterConfigsResponse()
             switch outcome {

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Configuration
 internal import Controller
 internal import LogManager
 internal import Metadata
@@ -14,19 +15,22 @@ internal import WireMessages
 /// (KIP-113). It responds when the moves have started. DescribeLogDirs reports their progress.
 ///
 /// For a replica that this broker does not host yet the request returns an error, and the broker records the directory
-/// in which to create it.
+/// in which to create it. A cordoned directory is rejected with INVALID_REPLICA_ASSIGNMENT (KIP-1066).
 enum AlterReplicaLogDirsHandler {
     private struct ReplicaMove: Sendable {
         let name: TopicPartition
         let target: LogDirectoryHandle?
+        let isTargetCordoned: Bool
     }
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: AlterReplicaLogDirsRequest = try scope.request()
         let (context, shard) = (scope.context, scope.shard)
         var items: [PartitionQuery<ReplicaMove, (TopicPartition, ErrorCode)>.KeyedQuery] = []
+        let cordoned = shard.context.brokerSettings.cordonedLogDirs
         for directory in request.dirs {
             let target = shard.replicaManager.storage.directory(at: directory.path)
+            let isCordoned = target.map { !$0.isOffline && cordoned.contains($0.path) } ?? false
             for topic in directory.topics {
                 let id = shard.context.image.topicID(named: topic.name)
                 for partition in topic.partitions {
@@ -34,14 +38,17 @@ enum AlterReplicaLogDirsHandler {
                         .init(
                             key: id.map { PartitionKey($0, partition) },
                             query: ReplicaMove(
-                                name: TopicPartition(topic.name, partition), target: target)))
+                                name: TopicPartition(topic.name, partition), target: target,
+                                isTargetCordoned: isCordoned)))
                 }
             }
         }
         PartitionQuery.run(on: shard.replicaManager, items) { move in
+            guard !move.isTargetCordoned else { return (move.name, .invalidReplicaAssignment) }
             setPreferredLogDirectory(move, in: shard.replicaManager.storage)
             return (move.name, .unknownTopicOrPartition)
         } handler: { replicaManager, key, move in
+            guard !move.isTargetCordoned else { return (move.name, .invalidReplicaAssignment) }
             let error = replicaManager.move(key, to: move.target)
             if error == .replicaNotAvailable {
                 setPreferredLogDirectory(move, in: replicaManager.storage)

@@ -1,6 +1,8 @@
 internal import Bytes
+internal import Configuration
 internal import LogManager
 internal import LogStorage
+internal import Metadata
 internal import Model
 internal import Ports
 internal import Replicas
@@ -13,7 +15,7 @@ internal import WireMessages
 /// (KIP-113).
 ///
 /// - v4: returns the total and usable bytes of each directory (KIP-827).
-/// - v5: returns whether a directory is cordoned (KIP-1066). This handler always reports false.
+/// - v5: returns whether a directory is cordoned (KIP-1066).
 enum DescribeLogDirsHandler {
     typealias Directory = DescribeLogDirsResponse.DescribeLogDirsResult
 
@@ -26,12 +28,18 @@ enum DescribeLogDirsHandler {
             )
         }
         let storage = shard.replicaManager.storage
+        let cordoned =
+            shard.context.image.metadataVersion.hasCordonedDirectories
+            ? shard.context.brokerSettings.cordonedLogDirs : CordonedLogDirs()
         var replicas: [ReplicaSize] = []
         var spaces: [DirectorySpace] = []
         let sizesAndSpaces = ResultCollector<Bool>(count: 2) { _ in
             var response = DescribeLogDirsResponse()
             response.results = zip(storage.directories, spaces).map { directory, space in
-                result(of: directory, space, replicas.filter { $0.path == directory.path })
+                var result = result(
+                    of: directory, space, replicas.filter { $0.path == directory.path })
+                result.isCordoned = result.errorCode == .none && cordoned.contains(directory.path)
+                return result
             }
             context.respond(response)
         }

@@ -2,20 +2,32 @@ internal import Controller
 internal import KRaftServer
 internal import Metadata
 internal import Model
+internal import RequestDispatch
+internal import RequestPipeline
 internal import WireMessages
 
 /// The handler for IncrementalAlterConfigs (v0 and v1), which changes individual configs of topics, brokers, groups and
 /// client metrics subscriptions (KIP-339). It runs on the active controller. Each node handles changes to its own log
 /// levels in `LoggerLevels`.
 enum IncrementalAlterConfigsHandler {
-    static func handle(
-        _ request: IncrementalAlterConfigsRequest, version: Int16, _ driver: ControllerDriver,
+    static func handler(_ scope: RequestScope)
+        -> ControllerAPIs.Handler<IncrementalAlterConfigsRequest>
+    {
+        let isForwarded = scope.context.isForwarded
+        return { request, _, driver, completion in
+            handle(request, isForwarded: isForwarded, driver, completion: completion)
+        }
+    }
+
+    private static func handle(
+        _ request: IncrementalAlterConfigsRequest, isForwarded: Bool, _ driver: ControllerDriver,
         completion: @escaping (IncrementalAlterConfigsResponse) -> Void
     ) {
         let read = request.resources.map(alteration)
         let valid = read.compactMap { $0 }
         driver.execute { controller, _ in
-            controller.alterConfigs(valid, validateOnly: request.validateOnly)
+            controller.alterConfigs(
+                valid, validateOnly: request.validateOnly, isForwarded: isForwarded)
         } completion: { outcome in
             var response = IncrementalAlterConfigsResponse()
             var results = outcome.value?.makeIterator()

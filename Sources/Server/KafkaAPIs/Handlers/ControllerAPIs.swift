@@ -34,12 +34,13 @@ enum ControllerAPIs {
         adminEntry(.createTopics, 2...7, by: CreateTopicsHandler.handler),
         adminEntry(.deleteTopics, 1...6, by: DeleteTopicsHandler.handler),
         adminEntry(
-            .alterConfigs, 0...2, AlterConfigsHandler.handle, forward: BrokerConfigValidator.forward
+            .alterConfigs, 0...2, by: AlterConfigsHandler.handler,
+            forward: BrokerConfigValidator.forward
         ),
         adminEntry(.createPartitions, 0...3, by: CreatePartitionsHandler.handler),
         adminEntry(.electLeaders, 0...2, ElectLeadersHandler.handle),
         adminEntry(
-            .incrementalAlterConfigs, 0...1, IncrementalAlterConfigsHandler.handle,
+            .incrementalAlterConfigs, 0...1, by: IncrementalAlterConfigsHandler.handler,
             localResponse: LoggerLevels.alter, forward: BrokerConfigValidator.forward),
         adminEntry(.alterPartitionReassignments, 0...1, AlterPartitionReassignmentsHandler.handle),
         adminEntry(.listPartitionReassignments, 0...0, ListPartitionReassignmentsHandler.handle),

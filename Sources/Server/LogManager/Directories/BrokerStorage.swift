@@ -1,3 +1,4 @@
+package import Configuration
 package import Model
 internal import Synchronization
 
@@ -34,10 +35,15 @@ package final class BrokerStorage: Sendable {
 
     /// Chooses the first online directory with the fewest replicas for a new replica, and increments its count. Returns
     /// nil if no directory is online.
-    func chooseLogDirectory() -> LogDirectoryHandle? {
+    ///
+    /// A cordoned directory is chosen only if all online directories are cordoned. That happens if the controller
+    /// assigned the replica before it learned of the cordon (KIP-1066).
+    func chooseLogDirectory(avoiding cordoned: CordonedLogDirs = .init()) -> LogDirectoryHandle? {
         counts.withLock { counts in
             let online = directories.indices.filter { !directories[$0].isOffline }
-            guard let chosen = online.min(by: { counts[$0] < counts[$1] }) else { return nil }
+            let uncordoned = online.filter { !cordoned.contains(directories[$0].path) }
+            let candidates = uncordoned.isEmpty ? online : uncordoned
+            guard let chosen = candidates.min(by: { counts[$0] < counts[$1] }) else { return nil }
             counts[chosen] += 1
             return directories[chosen]
         }
@@ -52,12 +58,14 @@ package final class BrokerStorage: Sendable {
         }
     }
 
-    /// Chooses the log directory for the new replica `name`. Its preferred directory is used if that is online and not
-    /// full. Otherwise this method falls back to `chooseLogDirectory()`.
-    package func chooseLogDirectory(_ name: TopicPartition) -> LogDirectoryHandle? {
+    /// Chooses the log directory for the new replica `name`. Its preferred directory is used if that is online, not
+    /// full and not cordoned. Otherwise this method falls back to `chooseLogDirectory(avoiding:)`.
+    package func chooseLogDirectory(
+        _ name: TopicPartition, avoiding cordoned: CordonedLogDirs = .init()
+    ) -> LogDirectoryHandle? {
         guard let directory = preferred.withLock({ $0.removeValue(forKey: name) }),
-            !directory.isOffline, !directory.isFull
-        else { return chooseLogDirectory() }
+            !directory.isOffline, !directory.isFull, !cordoned.contains(directory.path)
+        else { return chooseLogDirectory(avoiding: cordoned) }
         addReplica(directory)
         return directory
     }

@@ -1,3 +1,4 @@
+internal import Configuration
 package import LogManager
 internal import LogStorage
 package import Metadata
@@ -147,7 +148,8 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
         }
         // The last in-sync replica waits for its lost log instead of starting empty.
         guard assignedDirectory != .lost || !state.isr.contains(context.nodeID) else { return nil }
-        return replicaManager.storage.chooseLogDirectory(TopicPartition(topic, key.partition))
+        return replicaManager.storage.chooseLogDirectory(
+            TopicPartition(topic, key.partition), avoiding: context.brokerSettings.cordonedLogDirs)
     }
 
     /// Creates a replica that is new on this broker. Its directory is created by the first append.

@@ -18,6 +18,8 @@ extension AuthorizationGate {
             .shareFetch: .passThrough, .shareAcknowledge: .passThrough,
             .createDelegationToken: .passThrough, .renewDelegationToken: .passThrough,
             .expireDelegationToken: .passThrough, .describeDelegationToken: .passThrough,
+            // As in Kafka, client telemetry needs no ACL.
+            .getTelemetrySubscriptions: .passThrough, .pushTelemetry: .passThrough,
         ]
         for gates in [
             records, partitionQueries, groups, transactions, shareGroups, shareState, streamsGroups,

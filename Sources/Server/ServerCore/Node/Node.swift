@@ -64,6 +64,8 @@ public final class Node: Sendable {
     public let scrubbingRate = IOThrottler()
     /// The thread pool for slow coordinator work.
     public let coordinatorWork: CoordinatorThreadPool
+    /// The receiver of the metrics that clients push.
+    public let clientTelemetry: ClientTelemetryReceiver
     private let open = Atomic<Bool>(false)
     private let loading = Atomic<Int>(0)
     private let rawState = Atomic<Int>(BrokerState.starting.rawValue)
@@ -95,6 +97,7 @@ public final class Node: Sendable {
         health = NodeHealth(dataLoopCount: world.dataLoops.count)
         dynamicConfig = DynamicBrokerConfig(
             configuration, world: world, security: security, resolver: resolveVariables, log: log)
+        clientTelemetry = ClientTelemetryReceiver(configuration, world, log)
         coordinatorWork = CoordinatorThreadPool(
             threads: configuration.settings.int("group.coordinator.background.threads"))
         descriptorLimit = processStats().map { Int(clamping: $0.openFilesMax) } ?? .max

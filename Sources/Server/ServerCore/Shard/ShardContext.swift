@@ -65,6 +65,9 @@ extension ShardContext {
     /// True if the finalized `share.version` enables share groups (KIP-932).
     public var servesShareGroups: Bool { image.level(of: FeatureName.shareVersion) >= 1 }
 
+    /// True if the finalized `share.version` enables dead-letter queues for share groups (KIP-1191).
+    public var servesDeadLetterQueues: Bool { image.level(of: FeatureName.shareVersion) >= 2 }
+
     /// True if the finalized `streams.version` enables streams groups (KIP-1071).
     public var servesStreamsGroups: Bool { image.level(of: FeatureName.streamsVersion) >= 1 }
 }

@@ -30,7 +30,7 @@ struct ReplicaPlacer {
     /// - Parameter brokers: All registered brokers. Those in controlled shutdown or with all directories cordoned are
     ///   skipped.
     init(_ brokers: [BrokerRegistration], random: inout PRNG) {
-        let used = brokers.filter { !$0.isInControlledShutdown && !Self.isCordoned($0) }
+        let used = brokers.filter { !$0.isInControlledShutdown && !$0.isFullyCordoned }
         usable = used.count
         unfencedCount = used.filter { !$0.isFenced }.count
         // Brokers without a rack are treated as one rack.
@@ -44,13 +44,6 @@ struct ReplicaPlacer {
             racks.append(rack)
         }
         if !racks.isEmpty { start = random.nextInt(racks.count) }
-    }
-
-    private static func isCordoned(_ broker: BrokerRegistration) -> Bool {
-        guard let cordoned = broker.cordonedDirectories, !broker.directories.isEmpty else {
-            return false
-        }
-        return broker.directories.allSatisfy(cordoned.contains)
     }
 
     /// Returns the reason why the replication factor cannot be met, or nil if it can.
@@ -111,5 +104,13 @@ struct ReplicaPlacer {
             return broker
         }
         return rack.fenced.first { !taken.contains($0) }
+    }
+}
+
+extension BrokerRegistration {
+    /// True if all online log directories are cordoned, so that the broker accepts no new replicas (KIP-1066).
+    var isFullyCordoned: Bool {
+        guard let cordonedDirectories, !directories.isEmpty else { return false }
+        return directories.allSatisfy(cordonedDirectories.contains)
     }
 }

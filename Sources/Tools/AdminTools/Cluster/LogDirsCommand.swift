@@ -68,7 +68,8 @@ package enum LogDirsCommand: Tool {
             let error: String? = directory.error == .none ? nil : directory.error.name
             return [
                 "path": directory.path, "error": error, "totalBytes": directory.totalBytes,
-                "usableBytes": directory.usableBytes, "partitions": replicas,
+                "usableBytes": directory.usableBytes, "isCordoned": directory.isCordoned,
+                "partitions": replicas,
             ]
         }
         let described = brokers.map { broker -> JSONOutputValue in

@@ -64,7 +64,7 @@ enum MBeanCatalogue {
     static let types: [(type: String, prefix: String)] = [
         "raft-metrics", "broker-metadata-metrics", "socket-server-metrics",
         "group-coordinator-metrics", "transaction-coordinator-metrics",
-        "share-coordinator-metrics",
+        "share-coordinator-metrics", "client-metrics",
     ].map { ($0, "kafka_server_\($0.filter { $0 != "-" })") }
 
     /// The label names that are camel case in Kafka's MBean names but lower case in the metrics.
@@ -107,7 +107,10 @@ enum MBeanCatalogue {
         ("kafka.log", "Log", ["Size"]),
         (
             "kafka.log", "LogManager",
-            ["OfflineLogDirectoryCount", "remainingLogsToRecover", "remainingSegmentsToRecover"]
+            [
+                "OfflineLogDirectoryCount", "CordonedLogDirectoryCount", "remainingLogsToRecover",
+                "remainingSegmentsToRecover",
+            ]
         ),
         (
             "kafka.log", "LogCleaner",
@@ -157,6 +160,14 @@ enum MBeanCatalogue {
         MBeanMapping("kafka.log", "LogFlushStats", "LogFlushRateAndTimeMs", .timer),
         MBeanMapping(
             "kafka.server", "ShareGroupMetrics", "RecordAcknowledgementsPerSec", .meter("records")),
+        MBeanMapping(
+            "kafka.server", "ShareGroupMetrics", "DeadLetterQueueRecordCount", .meter("requests")),
+        MBeanMapping(
+            "kafka.server", "ShareGroupMetrics", "DeadLetterQueueTotalProduceRequestsPerSec",
+            .meter("errors")),
+        MBeanMapping(
+            "kafka.server", "ShareGroupMetrics", "DeadLetterQueueFailedProduceRequestsPerSec",
+            .meter("errors")),
         MBeanMapping(
             "kafka.server", "ShareGroupMetrics", "PartitionLoadTimeMs", .maximum,
             metric: "partitionloadtimems_max"),

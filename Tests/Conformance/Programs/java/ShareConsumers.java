@@ -45,6 +45,7 @@ public class ShareConsumers {
             case "two" -> play.two();
             case "limit" -> play.limit();
             case "committed" -> play.committed();
+            case "poison" -> play.poison();
             case "work" -> play.work(Integer.parseInt(arguments[4]));
             default -> throw new IllegalArgumentException(arguments[0]);
         }
@@ -93,6 +94,22 @@ public class ShareConsumers {
 
     private static void committed(KafkaShareConsumer<String, String> member) {
         member.commitSync().forEach((place, failure) -> Main.expect(failure.isEmpty(), place + " " + failure));
+    }
+
+    /** Acknowledges each record as its value says, until none is redelivered. Needs a delivery limit of 2. */
+    private void poison() {
+        try (var member = explicit()) {
+            for (boolean isDone = false; !isDone; committed(member)) {
+                boolean hasReleased = false;
+                for (var record : next(member)) {
+                    var type = record.value().startsWith("reject") ? AcknowledgeType.REJECT
+                        : record.value().startsWith("release") ? AcknowledgeType.RELEASE : AcknowledgeType.ACCEPT;
+                    member.acknowledge(record, type);
+                    hasReleased |= type == AcknowledgeType.RELEASE && record.deliveryCount().get() < 2;
+                }
+                isDone = !hasReleased;
+            }
+        }
     }
 
     private void implicitly() {

@@ -1,0 +1,221 @@
+internal import Bytes
+internal import Compression
+internal import Model
+internal import Ports
+internal import Replicas
+internal import ServerCore
+internal import Shares
+internal import Telemetry
+internal import WireMessages
+
+/// The component that writes the dead-letter records of one loop's share partitions, like Kafka's
+/// `ShareGroupDLQStateManager` (KIP-1191). It sends Produce requests with `acks=all` over the inter-broker listener.
+///
+/// Each share partition has at most one task, which writes one batch. If the configuration forbids the write, or all
+/// attempts fail, the records are archived without dead-letter records, so that the group does not stall.
+final class DeadLetterWriter {
+    /// The maximum number of requests in flight. Further tasks wait without holding a batch in memory.
+    static let inFlightMax = 16
+    static let recordsPerBatchMax: Int64 = 500
+    static let requestTimeout = Duration.seconds(30)
+    /// The initial backoff after a retriable error. It doubles up to `backoffMax`.
+    static let backoff = Duration.milliseconds(50)
+    static let backoffMax = Duration.seconds(5)
+    /// How long a task is retried after its first failure. The value is a producer's default `delivery.timeout.ms`.
+    static let deliveryTimeout = Duration.seconds(120)
+
+    private struct WriteTask {
+        weak var driver: SharePartitionDriver?
+        var failures = 0
+        var deadline: Instant?
+    }
+
+    private let context: ShardContext
+    private let metrics: ShareMetrics
+    private let channels: BrokerChannels
+    private var waiting: ArraySlice<WriteTask> = []
+    private var inFlightCount = 0
+    private var isStartScheduled = false
+
+    init(context: ShardContext, metrics: ShareMetrics) {
+        self.context = context
+        self.metrics = metrics
+        channels = BrokerChannels(context, for: "dead-letters")
+    }
+
+    /// Queues a task that writes the next dead letters of `driver` and then calls its `deadLettersFinished`.
+    func enqueue(_ driver: SharePartitionDriver) { enqueue(WriteTask(driver: driver)) }
+
+    func brokerChanged(_ id: BrokerID) { channels.brokerChanged(id) }
+
+    private func enqueue(_ task: WriteTask) {
+        waiting.append(task)
+        scheduleStart()
+    }
+
+    /// Starts the next task from a timer. This limits the work per loop iteration, and avoids reentering the driver.
+    private func scheduleStart() {
+        guard !isStartScheduled, !waiting.isEmpty, inFlightCount < Self.inFlightMax else { return }
+        isStartScheduled = true
+        context.loop.scheduleTimer(at: context.loop.now + .milliseconds(1)) { [weak self] in
+            guard let self, !self.context.isClosed else { return }
+            self.isStartScheduled = false
+            if self.inFlightCount < Self.inFlightMax, let task = self.waiting.popFirst() {
+                self.start(task)
+            }
+            self.scheduleStart()
+        }
+    }
+
+    private func start(_ task: WriteTask) {
+        guard let driver = task.driver, let settings = driver.stateMachine?.settings,
+            let letters = driver.stateMachine?.deadLetters(atMost: Self.recordsPerBatchMax)
+        else { return }
+        let ranges = letters.map(\.offsets)
+        guard !letters.isEmpty else { return driver.deadLettersFinished([]) }
+        guard let topic = settings.deadLetterTopic else {
+            return drop(ranges, of: driver, cause: "The group no longer has a dead-letter topic.")
+        }
+        switch DeadLetterDestination(
+            topic: topic, sourcePartition: driver.partition.name.partition, context.image,
+            context.brokerSettings)
+        {
+        case .forbidden(let reason): drop(ranges, of: driver, cause: reason)
+        case .missingTopic: create(topic, task, ranges)
+        case .partition(let key, let leader, let bytesMax):
+            guard let channel = channels.channel(to: leader),
+                !settings.copiesDeadLetters
+                    || driver.partition.replicaManager.descriptors.mayOpenFiles()
+            else { return failed(task, ranges, .leaderNotAvailable) }
+            do throws(CompressionError) {
+                send(
+                    try batch(letters, of: driver, bytesMax: bytesMax), to: (topic, key),
+                    on: channel, task)
+            } catch {
+                drop(ranges, of: driver, cause: error.description)
+            }
+        }
+    }
+
+    private func batch(
+        _ letters: [DeadLetterRange], of driver: SharePartitionDriver, bytesMax: Int
+    ) throws(CompressionError) -> DeadLetterBatch {
+        let copies = driver.stateMachine?.settings.copiesDeadLetters == true
+        var reader = DeadLetterRecordReader(driver.partition.log)
+        let batch = try DeadLetterBatch(
+            letters, of: .init(group: driver.group, partition: driver.partition.name),
+            at: context.loop.wallTime,
+            bytesMax: bytesMax
+        ) { copies ? reader.original(at: $0) : .record(key: nil, value: nil) }
+        if copies, batch.missingCopies > 0 {
+            context.node.log.write(
+                .warn, "deadLetterCopyOmitted", peer: driver.group.text,
+                [
+                    "group": driver.group, "partition": driver.partition.name,
+                    "records": batch.missingCopies,
+                    "cause": reader.failure
+                        ?? "The record was deleted, or exceeds the topic's max.message.bytes.",
+                ])
+        }
+        return batch
+    }
+
+    // MARK: Requests
+
+    private func send(
+        _ batch: DeadLetterBatch, to target: (topic: Identifier, key: PartitionKey),
+        on channel: PeerConnection,
+        _ task: WriteTask
+    ) {
+        guard let group = task.driver?.group else { return }
+        var request = ProduceRequest()
+        request.acks = -1
+        request.timeoutMs = Int32(clamping: Self.requestTimeout.inMilliseconds)
+        request.topicData = [
+            .init(
+                name: target.topic, topicID: target.key.topicID.uuid,
+                partitionData: [.init(index: target.key.partition, records: batch.bytes)])
+        ]
+        let (counters, ranges) = (metrics.deadLetters(of: group), batch.ranges)
+        counters.requests.add()
+        inFlightCount += 1
+        channel.send(request, versions: 9...13, timeout: Self.requestTimeout + .seconds(5)) {
+            [weak self] result in
+            guard let self else { return }
+            self.inFlightCount -= 1
+            defer { self.scheduleStart() }
+            let error: ErrorCode =
+                switch result {
+                case .success(let response):
+                    response.responses.first?.partitionResponses.first?.errorCode
+                        ?? .unknownServerError
+                case .failure: .networkException
+                }
+            guard error == .none else {
+                counters.failedRequests.add()
+                return self.failed(task, ranges, error)
+            }
+            counters.records.add(Self.count(ranges))
+            if let driver = task.driver, !driver.isEnded { driver.deadLettersFinished(ranges) }
+        }
+    }
+
+    /// Creates the dead-letter topic, and retries the task, which needs the topic in this loop's metadata image.
+    private func create(_ name: Identifier, _ task: WriteTask, _ ranges: [Range<Offset>]) {
+        guard let controlPlane = context.controlPlane else { return }
+        var topic = CreateTopicsRequest.CreatableTopic()
+        topic.name = name
+        topic.numPartitions = -1
+        topic.replicationFactor = -1
+        topic.configs = [
+            .init(name: DeadLetterDestination.enableConfig, value: "true"),
+            .init(name: "message.timestamp.type", value: "CreateTime"),
+        ]
+        let completion = LoopBound(
+            { [weak self] (error: ErrorCode) -> Void in self?.failed(task, ranges, error) },
+            on: context.loop)
+        controlPlane.post { [topic] controlPlane in
+            controlPlane.createTopics([topic]) { failures in
+                let error = failures[name] ?? .unknownTopicOrPartition
+                completion.post { $0(error) }
+            }
+        }
+    }
+
+    // MARK: Failures
+
+    /// Retries the task after a backoff, or gives up its records.
+    private func failed(_ task: WriteTask, _ ranges: [Range<Offset>], _ error: ErrorCode) {
+        guard let driver = task.driver, !driver.isEnded else { return }
+        let now = context.loop.now
+        let deadline = task.deadline ?? now + Self.deliveryTimeout
+        guard error.retryPolicy != .fail, now < deadline else {
+            return drop(
+                ranges, of: driver, cause: "Writing to the topic failed with \(error.name).")
+        }
+        let retry = WriteTask(driver: driver, failures: task.failures + 1, deadline: deadline)
+        context.loop.scheduleTimer(
+            at: now + Self.backoff.doubled(task.failures, upTo: Self.backoffMax)
+        ) {
+            [weak self] in self?.enqueue(retry)
+        }
+    }
+
+    private func drop(_ ranges: [Range<Offset>], of driver: SharePartitionDriver, cause: String) {
+        let count = Self.count(ranges)
+        metrics.deadLetters(of: driver.group).dropped.add(count)
+        context.node.log.write(
+            .error, "deadLettersDropped", peer: driver.group.text,
+            [
+                "group": driver.group, "partition": driver.partition.name,
+                "topic": driver.stateMachine?.settings.deadLetterTopic ?? "",
+                "firstOffset": ranges.first?.lowerBound.rawValue ?? -1, "records": count,
+                "cause": cause,
+            ])
+        driver.deadLettersFinished(ranges)
+    }
+
+    private static func count(_ ranges: [Range<Offset>]) -> Int64 {
+        ranges.reduce(0) { $0 + ($1.upperBound - $1.lowerBound) }
+    }
+}

@@ -1,0 +1,89 @@
+internal import Bytes
+internal import Model
+
+/// The union of all subscriptions that match one client instance.
+public struct MergedSubscription: Equatable, Sendable {
+    /// A checksum of the other fields and the instance ID. All brokers compute the same value, so a client can push to
+    /// any of them.
+    public let id: Int32
+    /// The sorted name prefixes of the requested metrics. `["*"]` requests all metrics, and an empty list none.
+    public let metrics: [String]
+    public let pushIntervalMs: Int32
+
+    init(_ matching: [ClientMetricsSubscription], instanceID: UUID) {
+        let all = ClientMetricsSubscription.allMetrics
+        let prefixes = Set(matching.flatMap(\.metrics))
+        metrics = prefixes.contains(all) ? [all] : prefixes.sorted()
+        // As in Kafka, the default interval is also the longest.
+        pushIntervalMs = matching.reduce(ClientMetricsSubscription.defaultIntervalMs) {
+            min($0, $1.intervalMs)
+        }
+        let text = "[\(metrics.joined(separator: ", "))]\(pushIntervalMs)"
+        let folded = instanceID.high ^ instanceID.low
+        id = Int32(
+            bitPattern: CRC32C.checksum(Array(text.utf8))
+                ^ UInt32(truncatingIfNeeded: folded ^ (folded >> 32)))
+    }
+
+    var pushInterval: Duration { .milliseconds(pushIntervalMs) }
+
+    /// Returns true if the metric with this OpenTelemetry name was requested.
+    func includes(_ name: String) -> Bool {
+        metrics.contains {
+            $0 == ClientMetricsSubscription.allMetrics || name.utf8.starts(with: $0.utf8)
+        }
+    }
+}
+
+/// The state of one client instance, like Kafka's `ClientMetricsInstance`.
+struct ClientInstance: Sendable {
+    /// The protocol state. It starts again when the subscriptions change or the client uses a new connection.
+    struct Session: Sendable {
+        let subscription: MergedSubscription
+        let subscriptionsVersion: Int
+        /// The client's address and port.
+        let connection: [String]
+        var isTerminating = false
+        var lastError = ErrorCode.none
+        private var lastRequestAt: Instant?
+        /// True if the last accepted request was a push.
+        private var hasPushed = false
+
+        init(_ subscription: MergedSubscription, subscriptionsVersion: Int, connection: [String]) {
+            self.subscription = subscription
+            self.subscriptionsVersion = subscriptionsVersion
+            self.connection = connection
+        }
+
+        /// Returns true, and records the time, unless the request follows the previous one within the push interval.
+        mutating func admitSubscriptionRequest(at now: Instant) -> Bool {
+            // After these two errors, a client must request its subscription again immediately.
+            let isRetry =
+                lastError == .unknownSubscriptionId || lastError == .unsupportedCompressionType
+            guard isRetry || hasIntervalElapsed(at: now) else { return false }
+            (lastRequestAt, hasPushed) = (now, false)
+            return true
+        }
+
+        /// Returns true, and records the time, unless the push follows the previous one within the push interval. The
+        /// first push after a subscription request may be early, because clients add jitter.
+        mutating func admitPush(at now: Instant) -> Bool {
+            guard !hasPushed || hasIntervalElapsed(at: now) else { return false }
+            (lastRequestAt, hasPushed) = (now, true)
+            return true
+        }
+
+        private func hasIntervalElapsed(at now: Instant) -> Bool {
+            lastRequestAt.map { now - $0 >= subscription.pushInterval } ?? true
+        }
+    }
+
+    var session: Session
+    var expiresAt = Instant.zero
+    /// The sequence number of the instance's last request, for LRU eviction.
+    var lastUse: UInt64 = 0
+    /// The labels that identify the client in all of its series.
+    var labels: [ClientSeries.Label] = []
+    /// The values of the last push.
+    var series: [ClientSeries: Double] = [:]
+}

@@ -1,0 +1,151 @@
+public import Bytes
+public import Compression
+
+/// The data points of one PushTelemetry request.
+public struct PushedMetrics: Equatable, Sendable {
+    struct Point: Equatable, Sendable {
+        let series: ClientSeries
+        let value: Double
+        /// True if the value is the change since the previous push.
+        let isDelta: Bool
+    }
+
+    /// The maximum number of series of one client instance.
+    static let pointsMax = 2_000
+
+    var points: [Point] = []
+    /// The number of data points that were left out because they exceed a limit or have no numeric value.
+    var droppedCount = 0
+
+    /// Decompresses and decodes an OpenTelemetry `MetricsData` message, and keeps the gauges and sums that
+    /// `subscription` requests. Kafka's clients send no other metric types.
+    ///
+    /// - Parameter bytesMax: The maximum decompressed size.
+    public init(
+        _ payload: SharedBytes, codec: CompressionCodec, bytesMax: Int,
+        subscription: MergedSubscription
+    ) throws(InvalidTelemetryPayload) {
+        let message: SharedBytes
+        do throws(CompressionError) {
+            message = try codec.decompress(payload, limit: bytesMax)
+        } catch {
+            throw InvalidTelemetryPayload(reason: error.description)
+        }
+        var decoder = OTLPDecoder(subscription: subscription)
+        try ProtobufReader.forEach(field: 1, in: message) { bytes throws(InvalidTelemetryPayload) in
+            try decoder.readResourceMetrics(bytes)
+        }
+        (points, droppedCount) = (decoder.points, decoder.droppedCount)
+    }
+}
+
+/// A decoder for the messages of `opentelemetry/proto/metrics/v1/metrics.proto`. It skips unknown fields.
+private struct OTLPDecoder {
+    typealias Failure = InvalidTelemetryPayload
+
+    /// The fields of a `Metric` and its `Sum` that apply to all data points.
+    private struct Metric {
+        var name = ""
+        var isMonotonic = false
+        var isDelta = false
+    }
+
+    let subscription: MergedSubscription
+    var points: [PushedMetrics.Point] = []
+    var droppedCount = 0
+    /// The attributes of the current `Resource`, such as the client's group ID.
+    var resourceAttributes: [ClientSeries.Label] = []
+
+    /// Reads a `ResourceMetrics`: 1 is the `Resource`, and 2 is a `ScopeMetrics`, whose field 2 is a `Metric`.
+    mutating func readResourceMetrics(_ message: SharedBytes) throws(Failure) {
+        var attributes: [ClientSeries.Label] = []
+        try ProtobufReader.forEach(field: 1, in: message) { resource throws(Failure) in
+            try ProtobufReader.forEach(field: 1, in: resource) { pair throws(Failure) in
+                try Self.readAttribute(pair, into: &attributes)
+            }
+        }
+        resourceAttributes = attributes
+        try ProtobufReader.forEach(field: 2, in: message) { scope throws(Failure) in
+            try ProtobufReader.forEach(field: 2, in: scope) { metric throws(Failure) in
+                try readMetric(metric)
+            }
+        }
+    }
+
+    /// Reads a `Metric`: 1 is the name, 5 a `Gauge` and 7 a `Sum`. Field 1 of both is a data point. In a `Sum`, 2 is
+    /// the aggregation temporality and 3 is the monotonic flag.
+    private mutating func readMetric(_ message: SharedBytes) throws(Failure) {
+        var metric = Metric()
+        var data = SharedBytes.empty
+        var reader = ProtobufReader(message)
+        while let field = try reader.next() {
+            switch field {
+            case (1, .bytes(let name)): metric.name = String(decoding: name.array, as: UTF8.self)
+            case (5, .bytes(let bytes)), (7, .bytes(let bytes)): data = bytes
+            default: continue
+            }
+        }
+        guard subscription.includes(metric.name) else { return }
+        reader = ProtobufReader(data)
+        while let field = try reader.next() {
+            switch field {
+            case (2, .varint(let temporality)): metric.isDelta = temporality == 1
+            case (3, .varint(let flag)): metric.isMonotonic = flag != 0
+            default: continue
+            }
+        }
+        try ProtobufReader.forEach(field: 1, in: data) { point throws(Failure) in
+            try readPoint(point, of: metric)
+        }
+    }
+
+    /// Reads a `NumberDataPoint`: 4 is a double, 6 is an integer, and 7 is an attribute.
+    private mutating func readPoint(_ message: SharedBytes, of metric: Metric) throws(Failure) {
+        guard points.count < PushedMetrics.pointsMax else { return droppedCount += 1 }
+        var attributes = resourceAttributes
+        var value: Double?
+        var reader = ProtobufReader(message)
+        while let field = try reader.next() {
+            switch field {
+            case (4, .fixed64(let bits)): value = Double(bitPattern: bits)
+            case (6, .fixed64(let bits)): value = Double(Int64(bitPattern: bits))
+            case (7, .bytes(let pair)): try Self.readAttribute(pair, into: &attributes)
+            default: continue
+            }
+        }
+        guard let value,
+            let series = ClientSeries(
+                metric: metric.name, attributes: attributes, isCounter: metric.isMonotonic)
+        else { return droppedCount += 1 }
+        points.append(.init(series: series, value: value, isDelta: metric.isDelta))
+    }
+
+    /// Reads a `KeyValue`: 1 is the key, and 2 is an `AnyValue`. Arrays, maps and bytes have an empty value. The list
+    /// grows to at most one entry above the limit, which is enough to reject the series.
+    private static func readAttribute(_ message: SharedBytes, into list: inout [ClientSeries.Label])
+        throws(Failure)
+    {
+        guard list.count <= ClientSeries.labelsMax else { return }
+        var (name, value) = ("", "")
+        try ProtobufReader.forEach(field: 1, in: message) { name = text($0) }
+        try ProtobufReader.forEach(field: 2, in: message) { any throws(Failure) in
+            var reader = ProtobufReader(any)
+            while let field = try reader.next() {
+                switch field {
+                case (1, .bytes(let bytes)): value = text(bytes)
+                case (2, .varint(let flag)): value = String(flag != 0)
+                case (3, .varint(let bits)): value = String(Int64(bitPattern: bits))
+                case (4, .fixed64(let bits)): value = String(Double(bitPattern: bits))
+                default: continue
+                }
+            }
+        }
+        list.append(.init(name: name, value: value))
+    }
+
+    /// Decodes a label's text, truncated to the length limit.
+    private static func text(_ bytes: SharedBytes) -> String {
+        String(
+            decoding: bytes[0..<min(bytes.count, ClientSeries.textBytesMax)].array, as: UTF8.self)
+    }
+}
