@@ -134,6 +134,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// A share partition's start offset passes a record only if it was accepted or rejected or reached the delivery
     /// limit.
     case shareStartSkipsNoRecord
+    /// In a share group with a dead-letter topic, every finished record that no member accepted has a dead letter.
+    case deadLettersAreWritten
     /// Within a bounded time after the last fault, every record is acknowledged or archived.
     case sharesSettle
 

@@ -234,6 +234,15 @@ public final class InvariantChecker {
         return log?.records(in: .zero..<Offset(.max)).map { $0.value?.utf8 ?? "" } ?? []
     }
 
+    /// The offsets of the records in a node's replica of a partition that have one of the given values.
+    func offsets(of values: Set<String>, in topicPartition: TopicPartition, on node: BrokerID)
+        -> [Offset]
+    {
+        let records =
+            disks.currentLog(of: node, topicPartition)?.records(in: .zero..<Offset(.max)) ?? []
+        return records.filter { $0.value?.utf8.map(values.contains) == true }.map(\.offset)
+    }
+
     /// Returns the `PartitionKey` of a partition that is given by topic name. If no topic has that name now, the last
     /// topic that had it is used.
     func key(of topicPartition: TopicPartition) -> PartitionKey? {

@@ -59,6 +59,8 @@ public final class ShareGroupHistory {
         var isHeld = true
         /// True if a member sent a terminal acknowledgement, whether or not it succeeded.
         var hasTerminalAcknowledgement = false
+        /// True if a member accepted the record or reported it as a gap, whether or not that succeeded.
+        var mayBeAccepted = false
         /// The time at which a member received a successful response to a terminal acknowledgement.
         var doneAt: Instant?
     }
@@ -74,6 +76,8 @@ public final class ShareGroupHistory {
     public private(set) var deliveryCount = 0
     /// The number of records with a confirmed terminal acknowledgement.
     public private(set) var doneCount = 0
+    /// The number of records that have a dead letter at the end of the run.
+    public private(set) var deadLetterCount = 0
 
     /// - Parameters:
     ///   - lockDuration: The duration of the acquisition lock.
@@ -107,6 +111,7 @@ public final class ShareGroupHistory {
             if let former = entries[key]?[offset] {
                 checkRedelivery(offset, key, entry, after: former)
                 entry.hasTerminalAcknowledgement = former.hasTerminalAcknowledgement
+                entry.mayBeAccepted = former.mayBeAccepted
                 entry.doneAt = former.doneAt
                 // The response to an earlier acquisition may arrive after the response to a later one.
                 let isEarlier =
@@ -160,6 +165,7 @@ public final class ShareGroupHistory {
     ) {
         change(offsets, key) { entry in
             if type.isTerminal { entry.hasTerminalAcknowledgement = true }
+            if type == .accept || type == .gap { entry.mayBeAccepted = true }
             if type != .renew, entry.request.member == member { entry.isHeld = false }
         }
     }
@@ -223,6 +229,17 @@ public final class ShareGroupHistory {
             )
         }
         starts[topicPartition] = start
+    }
+
+    /// Verifies at the end of the run that each of the `written` records was accepted or is in `deadLetters`.
+    func verify(_ written: [Offset], of key: PartitionKey, deadLetters: Set<Offset>) {
+        deadLetterCount += deadLetters.count
+        for offset in written
+        where entries[key]?[offset]?.mayBeAccepted != true && !deadLetters.contains(offset) {
+            report(
+                .deadLettersAreWritten,
+                "\(describe(offset, key)) was archived without a dead letter")
+        }
     }
 
     /// Verifies at the end of the run that the start offset skipped none of the `written` records.

@@ -91,6 +91,17 @@ public final class SimulatedAdmin: @unchecked Sendable {
         }
     }
 
+    /// Raises the finalized level of a feature.
+    func upgrade(_ feature: String, to level: Int16) {
+        var update = UpdateFeaturesRequest.FeatureUpdateKey()
+        update.feature = feature
+        update.maxVersionLevel = level
+        var request = UpdateFeaturesRequest()
+        request.timeoutMs = Self.serverTimeout
+        request.featureUpdates = [update]
+        perform("upgrade \(feature) to \(level)", request) { $0.errorCode }
+    }
+
     /// Sets one configuration value of a topic or, if `isGroup` is true, of a group.
     public func configure(
         _ name: Identifier, _ setting: String, _ value: String, isGroup: Bool = false

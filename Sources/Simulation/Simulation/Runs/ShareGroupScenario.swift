@@ -5,7 +5,8 @@ internal import SimulatedIO
 /// lose power while brokers are killed, paused and isolated. After all faults are healed, every record must be
 /// acknowledged or archived.
 ///
-/// In half of the seeds, the group uses `read_committed` and a transactional producer writes to its topic.
+/// In half of the seeds, the group uses `read_committed` and a transactional producer writes to its topic. In every
+/// third seed, the group has a dead-letter topic.
 public final class ShareGroupScenario {
     /// The node to fail while a partition leader writes share state to the share coordinator.
     public enum FaultTarget: CaseIterable, Sendable {
@@ -22,6 +23,7 @@ public final class ShareGroupScenario {
     static let lock = Duration.seconds(3)
     static let deliveriesMax: Int16 = 6
     static let group: Identifier = "sharers"
+    static let deadLetterTopic: Identifier = "dlq.orders"
 
     public let cluster: SimulatedCluster
     public let history: ShareGroupHistory
@@ -29,6 +31,7 @@ public final class ShareGroupScenario {
     private let admin: SimulatedAdmin
     private let probe: ShareStartOffsetProbe
     private var members: [SimulatedShareConsumer] = []
+    private let hasDeadLetterTopic: Bool
     private var memberCount = 0
     private var faultCount = 0
     /// The node to fail during share state writes as the only injected fault, or nil to inject all kinds of fault.
@@ -45,6 +48,7 @@ public final class ShareGroupScenario {
     ///   - recordsTimeline: Whether to record the timeline.
     public init(seed: UInt64, _ victim: FaultTarget? = nil, recordsTimeline: Bool = true) {
         self.victim = victim
+        hasDeadLetterTopic = seed.isMultiple(of: 3)
         var plan = ClusterSpec.combined(3)
         plan.settings = [
             "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
@@ -84,7 +88,8 @@ public final class ShareGroupScenario {
     public var summary: String {
         "\(cluster.verdict), share group, \(cluster.time.eventCount) events in "
             + "\(cluster.timeline.elapsed) s, \(faultCount) faults, \(memberCount) members, "
-            + "\(history.deliveryCount) deliveries, \(history.doneCount) acknowledged, trace "
+            + "\(history.deliveryCount) deliveries, \(history.doneCount) acknowledged, "
+            + "\(history.deadLetterCount) dead letters, trace "
             + String(cluster.time.trace.hash, radix: 16)
     }
 
@@ -107,6 +112,17 @@ public final class ShareGroupScenario {
         admin.configure(Self.group, "share.auto.offset.reset", "earliest", isGroup: true)
         if transactions != nil {
             admin.configure(Self.group, "share.isolation.level", "read_committed", isGroup: true)
+        }
+        if hasDeadLetterTopic {
+            admin.upgrade("share.version", to: 2)
+            admin.createTopic(
+                Self.deadLetterTopic, partitionCount: workload.partitionCount,
+                settings: [("errors.deadletterqueue.group.enable", "true")])
+            admin.configure(
+                Self.group, "errors.deadletterqueue.topic.name", Self.deadLetterTopic.text,
+                isGroup: true)
+            admin.configure(
+                Self.group, "errors.deadletterqueue.copy.record.enable", "true", isGroup: true)
         }
         _ = cluster.time.advance(atMost: .seconds(5)) { admin.isIdle }
         // Give every broker time to apply the group's configuration.
@@ -209,8 +225,17 @@ public final class ShareGroupScenario {
         transactions?.verify()
         for topicPartition in workload.partitions {
             guard let key = cluster.checker.key(of: topicPartition) else { continue }
-            history.verify(
-                workload.history.acknowledgedOffsets(of: topicPartition), of: topicPartition, key)
+            let written = workload.history.acknowledgedOffsets(of: topicPartition)
+            history.verify(written, of: topicPartition, key)
+            guard hasDeadLetterTopic else { continue }
+            let target = TopicPartition(Self.deadLetterTopic, topicPartition.partition)
+            // Each value is unique, and a dead letter has a copy of it.
+            let copies = Set(
+                cluster.nodes.flatMap { cluster.checker.values(of: target, on: $0.id) })
+            let deadLetters = cluster.nodes.flatMap {
+                cluster.checker.offsets(of: copies, in: topicPartition, on: $0.id)
+            }
+            history.verify(written, of: key, deadLetters: Set(deadLetters))
         }
     }
 
