@@ -114,6 +114,7 @@ unit: debug-build ## run the Swift tests and the codec check; FILTER=regex selec
 # Process tests use the debug build, which has assertions enabled.
 tested-binary: packages
 	@$(SWIFT_BUILD) --product martlet
+	@$(SWIFT_BUILD) --product ClientScenarios
 
 integration: tested-binary python java ## test real processes: kill -9, invalid input, the commands in the docs; TESTS=names
 	Tests/Integration/run $(TESTED) $(TESTS)
@@ -167,6 +168,7 @@ format: ## format all Swift code
 	swift format --in-place --parallel --recursive Package.swift Sources Tests
 
 bench: build python ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RUNS=n AGAINST=host:port,… AGAINST_PIDS=…
+	@$(SWIFT_BUILD) $(RELEASE_FLAGS) --product ClientBench
 	Tests/Bench/run $(BUILD)/release/martlet $(PYTHON) --output $(BUILD)/bench $(if $(QUICK),--quick) \
 	  $(if $(ONLY),--only '$(ONLY)') $(if $(CELL),--cell '$(CELL)') $(if $(RUNS),--runs '$(RUNS)') \
 	  $(if $(AGAINST),--against '$(AGAINST)') $(if $(AGAINST_PIDS),--against-pids '$(AGAINST_PIDS)')
@@ -187,6 +189,7 @@ librdkafka-suite: tested-binary python java ## run librdkafka's own test suite (
 interop: ## test with the Apache Kafka 4.x distribution in KAFKA_HOME: swaps, mixed clusters, Streams, Connect, tools; TESTS=names
 	@KAFKA_HOME='$(KAFKA_HOME)' python3 Tests/Interop/distribution.py >/dev/null
 	@$(MAKE) --no-print-directory $(if $(BINARY),,tested-binary) python
+	@$(SWIFT_BUILD) --product ClientScenarios
 	KAFKA_HOME='$(KAFKA_HOME)' Tests/Interop/run $(or $(BINARY),$(TESTED)) $(TESTS)
 
 # The other version is extracted from git into its own tree below .build, and is built once per commit.

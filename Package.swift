@@ -186,6 +186,21 @@ let client: [Target] = [
         ], optimize: .buildTime),
 ]
 
+let libraries: [Target] = [
+    module(
+        "ClientSetup", in: "Libraries",
+        uses: [
+            "Model", "Ports", "TextFormats", "Compression", "SASL", "Configuration", "Platform",
+            "Networking", "HTTPClient", "IdentityProviders", "Client",
+        ], optimize: .buildTime),
+    module(
+        "MartletClient", in: "Libraries",
+        uses: [
+            "Bytes", "Model", "Ports", "TextFormats", "Serialization", "Records", "SASL", "Client",
+            "ClientAdmin", "ClientSetup",
+        ], optimize: .speed),
+]
+
 let streams: [Target] = [
     module("StreamsState", in: "Streams", uses: ["Model", "Serialization"], optimize: .speed),
     module(
@@ -289,9 +304,8 @@ let tools: [Target] = [
     module(
         "ToolKit", in: "Tools",
         uses: [
-            "Bytes", "Model", "Ports", "TextFormats", "Patterns", "SASL", "Configuration",
-            "Metadata", "Platform", "Networking", "IdentityProviders", "Client", "ClientAdmin",
-            "ToolIO",
+            "Bytes", "Model", "Ports", "TextFormats", "Patterns", "Configuration", "Metadata",
+            "Platform", "IdentityProviders", "Client", "ClientAdmin", "ClientSetup", "ToolIO",
         ], optimize: .buildTime),
     module(
         "AdminTools", in: "Tools",
@@ -307,7 +321,7 @@ let tools: [Target] = [
         "ClientTools", in: "Tools",
         uses: [
             "Bytes", "Model", "Ports", "TextFormats", "Compression", "Records", "Configuration",
-            "Platform", "Client", "ClientAdmin", "ToolIO", "ToolKit",
+            "Platform", "Client", "ClientAdmin", "ClientSetup", "ToolIO", "ToolKit",
         ]),
     module(
         "StorageTools", in: "Tools",
@@ -321,7 +335,7 @@ let tools: [Target] = [
         uses: [
             "Bytes", "Model", "Ports", "TextFormats", "Wire", "WireMessages", "SASL",
             "Configuration", "Metadata", "LogStorage", "Platform", "Networking", "Client",
-            "ClientAdmin", "ToolIO", "ToolKit", "StorageTools",
+            "ClientAdmin", "ClientSetup", "ToolIO", "ToolKit", "StorageTools",
         ], optimize: .buildTime),
     module(
         "Tools", in: "Tools",
@@ -456,6 +470,12 @@ let projectTests: [Target] = [
     .target(
         name: "TestSupport", dependencies: ["Bytes", "Model", "Ports"], path: "Tests/TestSupport",
         swiftSettings: settings()),
+    .executableTarget(
+        name: "ClientScenarios", dependencies: ["MartletClient"],
+        path: "Tests/Libraries/ClientScenarios", swiftSettings: settings(.buildTime)),
+    .executableTarget(
+        name: "ClientBench", dependencies: ["MartletClient"], path: "Tests/Libraries/ClientBench",
+        swiftSettings: settings(.speed)),
     .testTarget(
         name: "ArchitectureTests",
         dependencies: [
@@ -499,13 +519,39 @@ let executables: [Target] = [
 ]
 
 let targets = [
-    system, generators, core, formats, stateMachines, io, client, streams, server, tools,
+    system, generators, core, formats, stateMachines, io, client, libraries, streams, server, tools,
     simulation,
     executables, unitTests, projectTests,
 ]
 
-let products: [Product] = ["MartletStreams", "MartletStreamsTesting"].map {
-    .library(name: $0, targets: [$0])
+let libraryNames = ["MartletClient", "MartletStreams", "MartletStreamsTesting"]
+let products: [Product] = libraryNames.map { .library(name: $0, targets: [$0]) }
+
+/// Renames the Swift modules that the libraries depend on, such as `Model` to `_MartletModel`, because module names
+/// must be unique in a program. Compiler aliases let the sources import them by their short names (decision 0099).
+func prefixingInternalModules(of targets: [Target]) -> [Target] {
+    func name(of dependency: Target.Dependency) -> String? {
+        if case .byNameItem(let name, _) = dependency { name } else { nil }
+    }
+    // Each target is declared after its dependencies, so one pass in reverse finds all of them.
+    var reachable = Set(libraryNames)
+    for target in targets.reversed() where reachable.contains(target.name) {
+        reachable.formUnion(target.dependencies.compactMap(name))
+    }
+    let swiftTargets = targets.filter { $0.swiftSettings != nil }
+    let renamed = reachable.intersection(swiftTargets.map(\.name)).subtracting(libraryNames)
+    let aliases = renamed.sorted().flatMap { ["-module-alias", "\($0)=_Martlet\($0)"] }
+    for target in swiftTargets {
+        if renamed.contains(target.name) { target.name = "_Martlet" + target.name }
+        target.swiftSettings?.append(.unsafeFlags(aliases))
+        target.dependencies = target.dependencies.map { dependency in
+            guard let name = name(of: dependency), renamed.contains(name) else { return dependency }
+            return .byName(name: "_Martlet" + name)
+        }
+    }
+    return targets
 }
 
-let package = Package(name: "martlet", products: products, targets: Array(targets.joined()))
+let package = Package(
+    name: "martlet", products: products,
+    targets: prefixingInternalModules(of: Array(targets.joined())))

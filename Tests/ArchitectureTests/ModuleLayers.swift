@@ -7,6 +7,7 @@ enum Layer: String, Sendable {
     case stateMachines = "StateMachines"
     case io = "IO"
     case client = "Client"
+    case libraries = "Libraries"
     case streams = "Streams"
     case server = "Server"
     case tools = "Tools"
@@ -28,12 +29,13 @@ enum Layer: String, Sendable {
                 modules: ["Bytes", "Model", "TextFormats", "InternalRecords", "Configuration"])
         case .io: ModuleSet(layers: [.core, .io], modules: ["TextFormats"])
         case .client: ModuleSet(layers: [.core, .formats, .client])
-        case .streams: ModuleSet(layers: [.core, .formats, .client, .streams])
+        case .libraries: ModuleSet(layers: [.core, .formats, .client, .libraries])
+        case .streams: ModuleSet(layers: [.core, .formats, .client, .libraries, .streams])
         case .server: ModuleSet(layers: [.core, .formats, .stateMachines, .io, .server])
         case .tools:
             ModuleSet(
                 layers: [.core, .formats, .io, .client, .tools],
-                modules: ["Metadata", "ProducerState"])
+                modules: ["Metadata", "ProducerState", "ClientSetup"])
         case .simulation:
             ModuleSet(
                 layers: [.core, .formats, .stateMachines, .io, .client, .simulation],
@@ -86,10 +88,10 @@ enum ModuleLayers {
         // The server, the client and the log storage use `Ports` instead, so that the simulator can run them.
         "Platform": ModuleSet(
             layers: [.tools, .executables],
-            modules: ["Networking", "HTTPClient", "IdentityProviders"]),
-        "Networking": ModuleSet(layers: [.tools], modules: ["HTTPClient", "martlet"]),
-        "HTTPClient": ModuleSet(layers: [.tools], modules: ["IdentityProviders", "martlet"]),
-        "IdentityProviders": ModuleSet(layers: [.tools], modules: ["martlet"]),
+            modules: ["Networking", "HTTPClient", "IdentityProviders", "ClientSetup"]),
+        "Networking": ModuleSet(layers: [.tools], modules: ["HTTPClient", "ClientSetup", "martlet"]),
+        "HTTPClient": ModuleSet(layers: [.tools], modules: ["IdentityProviders", "ClientSetup", "martlet"]),
+        "IdentityProviders": ModuleSet(layers: [.tools], modules: ["ClientSetup", "martlet"]),
 
         "CCRC": ModuleSet(modules: ["Bytes"]),
         "CZlib": ModuleSet(modules: ["Compression"]),
@@ -108,7 +110,7 @@ enum ModuleLayers {
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "Client", "ToolIO",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient",
-            "IdentityProviders",
+            "IdentityProviders", "MartletClient",
         ]),
         "Glibc": ModuleSet(modules: ["Bytes", "Platform", "Networking", "wire-generator"]),
         // The generator and its plugin run only at build time.

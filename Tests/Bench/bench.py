@@ -18,6 +18,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
 sys.path.insert(0, HERE)
 
+import client_bench  # noqa: E402
 import counts  # noqa: E402
 import group_bench  # noqa: E402
 import lifecycle  # noqa: E402
@@ -45,7 +46,7 @@ def requests(table, _):
 PARTS = {
     "start": (lifecycle.start, 1, 0.5), "idle": (lifecycle.idle, 3, 6), "partitions": (lifecycle.partitions, 1, 10),
     "failover": (lifecycle.failover, 5, 20), "curves": (curves, 30, 5), "scale": (scale, 60, 10),
-    "groups": (groups, 100, 0), "counts": (requests, 25, 0)}
+    "client": (client_bench.measure, 5, 20), "groups": (groups, 100, 0), "counts": (requests, 25, 0)}
 QUICK = ("loads", "start", "idle")
 WORKLOAD_SECONDS = (3, 4)
 # A page-cache fetch run is invalid if more than this fraction came from disk. It is tried at most ATTEMPTS times.

@@ -16,7 +16,7 @@ internal import Ports
 ///
 /// Polling again marks the previously returned records as processed. Auto-commit commits only processed records, and
 /// the consumer does not give up a partition until its returned records are processed. Any task may call the consumer,
-/// but only one poll may be pending at a time.
+/// but only one poll may be pending at a time. A poll or commit throws `cancelled` if its task is cancelled.
 public final class Consumer: Sendable {
     fileprivate let consumerRuntime: LoopBound<ConsumerRuntime>
     fileprivate let unread = UnreadRecords()
@@ -121,17 +121,28 @@ public final class Consumer: Sendable {
     public func pollChunks(
         atMost limit: Int = 1 << 20, timeout: Duration
     ) async throws(ClientError) -> [FetchedChunk] {
+        guard !Task.isCancelled else { throw .cancelled }
         let unread = unread.takeFirstOffsets()
-        let result = await withCheckedContinuation { continuation in
-            consumerRuntime.post { consumerRuntime in
+        return try await consumerRuntime.perform(
+            { consumerRuntime, result in
                 if !unread.isEmpty { consumerRuntime.driver.rewind(from: unread) }
-                consumerRuntime.poll(atMost: limit, timeout: timeout) {
-                    continuation.resume(returning: $0)
-                }
-            }
-        }
-        return try result.get()
+                consumerRuntime.poll(atMost: limit, timeout: timeout) { result.resolve($0) }
+            }, interrupt: { consumerRuntime, _ in consumerRuntime.cancelPoll() }
+        ).get()
     }
+
+    /// Removes and returns the next record of the last `pollIntoBuffer`. Returns nil if there is none or a poll is due.
+    package func nextBufferedRecord() -> ConsumerRecord? { unread.next() }
+
+    /// Waits for records that `nextBufferedRecord` then returns. The buffer may still be empty afterwards.
+    package func pollIntoBuffer() async throws(ClientError) {
+        let generation = unread.fill(with: try await pollRecordsByChunk(timeout: .seconds(60)))
+        consumerRuntime.post { [unread] in $0.schedulePollReminder { unread.expire(generation) } }
+    }
+
+    /// Sets whether the last record from the buffer counts as processed. If not, the next poll or `close` rewinds to
+    /// it.
+    package func finishLastRecord(isProcessed: Bool) { unread.finishLast(isProcessed: isProcessed) }
 
     /// Closes the consumer. A group member first commits its offsets and leaves the group. A pending poll fails.
     public func close() async {
@@ -201,6 +212,11 @@ extension Consumer {
         get async { await onLoop { $0.driver.membership } }
     }
 
+    /// The consumer's identity for a transactional offset commit, or nil if it has no group.
+    public var groupMetadata: ConsumerGroupMetadata? {
+        get async { await onLoop { $0.driver.groupMetadata } }
+    }
+
     /// Commits `offsets`. If `offsets` is nil, commits the position after the records that `poll` has returned or
     /// `records` has yielded.
     ///
@@ -210,14 +226,11 @@ extension Consumer {
         within limit: Duration = defaultOperationTimeout
     ) async throws(ClientError) {
         let unread = unread.firstOffsets
-        let failure = await withCheckedContinuation { continuation in
-            consumerRuntime.post { consumerRuntime in
-                consumerRuntime.driver.commit(offsets, before: unread, within: limit) {
-                    continuation.resume(returning: $0)
-                }
+        let _: Void = try await consumerRuntime.perform { consumerRuntime, result in
+            consumerRuntime.driver.commit(offsets, before: unread, within: limit) { error in
+                result.resolve(error.map { .failure($0) } ?? .success(()))
             }
         }
-        if let failure { throw failure }
     }
 
     /// Commits offsets without waiting for the result, like Kafka's `commitAsync`. A failure is reported as an event in
@@ -234,14 +247,9 @@ extension Consumer {
     public func committed(
         _ partitions: [TopicPartition], within limit: Duration = defaultOperationTimeout
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {
-        let result = await withCheckedContinuation { continuation in
-            consumerRuntime.post { consumerRuntime in
-                consumerRuntime.driver.committed(partitions, within: limit) {
-                    continuation.resume(returning: $0)
-                }
-            }
+        try await consumerRuntime.perform { consumerRuntime, result in
+            consumerRuntime.driver.committed(partitions, within: limit) { result.resolve($0) }
         }
-        return try result.get()
     }
 
     /// A sequence of this member's rebalance events, for one listener at a time. Requesting the next event marks the
@@ -249,7 +257,7 @@ extension Consumer {
     /// or fetches from assigned partitions, so the listener can commit or seek first.
     public var rebalances: Rebalances { Rebalances(consumer: self) }
 
-    /// A sequence of rebalance events that ends when the consumer is closed.
+    /// A sequence of rebalance events that ends when the consumer is closed or the task is cancelled.
     public struct Rebalances: AsyncSequence, Sendable {
         public typealias Element = RebalanceEvent
         public typealias Failure = Never
@@ -264,10 +272,9 @@ extension Consumer {
             fileprivate init(consumer: Consumer) { self.consumer = consumer }
 
             public func next() async -> RebalanceEvent? {
-                let consumerRuntime = consumer.consumerRuntime
-                return await withCheckedContinuation { continuation in
-                    consumerRuntime.post { $0.nextEvent { continuation.resume(returning: $0) } }
-                }
+                await consumer.consumerRuntime.perform(
+                    { consumerRuntime, result in consumerRuntime.nextEvent { result.resolve($0) } },
+                    interrupt: { consumerRuntime, _ in consumerRuntime.stopListening() })
             }
 
             public func next(isolation: isolated (any Actor)?) async -> RebalanceEvent? {
@@ -293,8 +300,6 @@ extension Consumer {
 
         public struct Iterator: AsyncIteratorProtocol {
             fileprivate let consumer: Consumer
-            /// The timeout of each poll. The iterator polls again after a timeout.
-            private static let pollTimeout = Duration.seconds(60)
 
             fileprivate init(consumer: Consumer) { self.consumer = consumer }
 
@@ -306,9 +311,8 @@ extension Consumer {
                 isolation: isolated (any Actor)?
             ) async throws(ClientError) -> ConsumerRecord? {
                 while true {
-                    if let record = consumer.unread.next() { return record }
-                    let runs = try await consumer.pollRecordsByChunk(timeout: Self.pollTimeout)
-                    consumer.unread.fill(with: runs)
+                    if let record = consumer.nextBufferedRecord() { return record }
+                    try await consumer.pollIntoBuffer()
                 }
             }
         }

@@ -37,12 +37,11 @@ public final class ShareConsumer: Sendable {
     ///
     /// - Throws: `unacknowledged` in explicit mode, or an error returned by the coordinator or a partition leader.
     public func poll(timeout: Duration) async throws(ClientError) -> [ShareRecord] {
-        let result = await withCheckedContinuation { continuation in
-            shareRuntime.post { shareRuntime in
-                shareRuntime.poll(timeout: timeout) { continuation.resume(returning: $0) }
-            }
-        }
-        return try result.get()
+        guard !Task.isCancelled else { throw .cancelled }
+        return try await shareRuntime.perform(
+            { shareRuntime, result in shareRuntime.poll(timeout: timeout) { result.resolve($0) } },
+            interrupt: { shareRuntime, _ in shareRuntime.cancelPoll() }
+        ).get()
     }
 
     /// Acknowledges a record from the last poll. The next poll or `commit` sends the acknowledgement.
@@ -67,18 +66,15 @@ public final class ShareConsumer: Sendable {
     }
 
     /// Sends the pending acknowledgements and returns their results. In implicit mode, accepts all delivered records
-    /// first.
+    /// first. If the task is cancelled, returns no results.
     @discardableResult
     public func commit(
         within limit: Duration = Consumer.defaultOperationTimeout
     ) async -> [AcknowledgementOutcome] {
-        await withCheckedContinuation { continuation in
-            shareRuntime.post { shareRuntime in
-                shareRuntime.driver.commitAcknowledgements(within: limit) {
-                    continuation.resume(returning: $0)
-                }
-            }
-        }
+        await shareRuntime.perform(
+            { shareRuntime, result in
+                shareRuntime.driver.commitAcknowledgements(within: limit) { result.resolve($0) }
+            }, interrupt: { $1.resolve([]) })
     }
 
     /// Sends the pending acknowledgements without waiting for their results, which `takeOutcomes` returns later.
@@ -95,6 +91,9 @@ public final class ShareConsumer: Sendable {
             shareRuntime.post { continuation.resume(returning: $0.takeOutcomes()) }
         }
     }
+
+    /// Makes pending and future polls fail with `closed`, so that the polling task can close the consumer.
+    public func interrupt() { shareRuntime.post { $0.interrupt() } }
 
     /// Sends the pending acknowledgements, releases all other acquired records and leaves the group. A pending poll
     /// fails.

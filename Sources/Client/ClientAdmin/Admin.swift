@@ -9,7 +9,8 @@ internal import WireMessages
 /// A client that inspects and manages a cluster. It corresponds to Kafka's `Admin`.
 ///
 /// Operations retry transient failures, such as a broken connection or a controller change, until `operationTimeout`
-/// expires. Operations on several topics or resources return a result for each.
+/// expires. Operations on several topics or resources return a result for each. Cancelling a task fails its
+/// operation with `cancelled`.
 public final class Admin: Sendable {
     private let driver: LoopBound<ClientDriver>
     let runtime: ClientRuntime
@@ -56,14 +57,9 @@ extension Admin {
         versions: ClosedRange<Int16> = Request.validVersions, within limit: Duration? = nil
     ) async throws(ClientError) -> Response<Request.Response> {
         let outgoing = OutgoingRequest(request, versions: versions)
-        let result = await withCheckedContinuation { continuation in
-            driver.post { driver in
-                driver.call(outgoing, to: destination, within: limit) {
-                    continuation.resume(returning: $0)
-                }
-            }
+        let response: CallResponse = try await driver.perform { driver, result in
+            driver.call(outgoing, to: destination, within: limit) { result.resolve($0) }
         }
-        let response = try result.get()
         do {
             var reader = ByteReader(response.body)
             let message = try Request.Response(from: &reader, version: response.version)
@@ -122,14 +118,13 @@ extension Admin {
         }
     }
 
-    /// Sleeps on the client's event loop, which uses virtual time in the simulator.
+    /// Sleeps on the client's event loop, which uses virtual time in the simulator. Cancellation ends the sleep.
     public func sleep(for length: Duration) async {
-        await withCheckedContinuation { continuation in
-            driver.post { driver in
+        await driver.perform(
+            { driver, result in
                 let loop = driver.runtime.loop
-                loop.scheduleTimer(at: loop.now + length) { continuation.resume() }
-            }
-        }
+                loop.scheduleTimer(at: loop.now + length) { result.resolve(()) }
+            }, interrupt: { $1.resolve(()) })
     }
 }
 

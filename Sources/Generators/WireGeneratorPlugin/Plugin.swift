@@ -9,7 +9,8 @@ import PackagePlugin
         var inputs = own
         let kind: String
         let spanning: [String]
-        switch target.name {
+        // The manifest adds a prefix to some target names, but not to their folders.
+        switch target.directoryURL.lastPathComponent {
         case "Wire":
             // The API key table is derived from the schemas of the `WireMessages` module.
             kind = "keys"

@@ -10,12 +10,10 @@ public final class LinuxTransport: Transport {
     private let services = SharedTransportState()
     private let report: @Sendable (ListenerProblem) -> Void
 
-    /// Creates the transport and makes the process ignore SIGPIPE.
+    /// Creates the transport.
     ///
     /// - Parameter report: Called on an event loop when a listener cannot accept connections.
     public init(report: @escaping @Sendable (ListenerProblem) -> Void = { _ in }) {
-        // `sendfile` has no flag that suppresses SIGPIPE when the peer has disconnected.
-        Signals.ignoreBrokenPipes()
         self.report = report
     }
 
@@ -48,12 +46,15 @@ public final class LinuxTransport: Transport {
 
     // MARK: Listening
 
-    /// Listens on every address of `host`. This method resolves the name synchronously and may block on DNS.
+    /// Listens on every address of `host`. This method resolves the name synchronously and may block on DNS. It makes
+    /// the process ignore SIGPIPE.
     public func listen(
         host: String, port: UInt16, options: SocketOptions, loops: [any EventLoop],
         accept: @escaping @Sendable (any Connection) -> (any ConnectionHandler)?
     ) throws(NetworkError) -> any Listener {
         precondition(!loops.isEmpty, "a listener requires at least one event loop")
+        // `sendfile` has no flag that suppresses SIGPIPE when the peer has disconnected.
+        Signals.ignoreBrokenPipes()
         let networks = loops.map(services.network(of:))
         let sockets = try bind(host: host, port: port, options)
         guard let chosen = sockets[0].port else {

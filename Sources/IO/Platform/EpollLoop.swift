@@ -95,6 +95,10 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
         started?.join()
     }
 
+    /// Lets the loop's thread release its resources when it exits, instead of a `join`. Any thread may call this
+    /// method.
+    public func detach() { thread.withLock { $0.take() }?.detach() }
+
     private func run() {
         var arrived = EpollEventBuffer()
         var length: Int64? = 0

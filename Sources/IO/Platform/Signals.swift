@@ -23,8 +23,18 @@ public enum Signal: CaseIterable, Sendable {
 /// reads it. Child programs do not inherit the handlers.
 public enum Signals {
     /// Ignores SIGPIPE, so that writing to a disconnected peer returns an error instead of terminating the process.
-    /// Every program that uses sockets calls this method first.
+    /// The server and the tools call this method first. A library must not call it.
     public static func ignoreBrokenPipes() { martlet_ignore_broken_pipes() }
+
+    /// Blocks SIGPIPE on the calling thread only. The kernel sends this signal to the thread that wrote, so the effect
+    /// is that of `ignoreBrokenPipes` without a change to the rest of the process.
+    public static func blockBrokenPipesOnCurrentThread() {
+        var signals = sigset_t()
+        // SAFETY: The three functions access `signals` only during the call.
+        unsafe sigemptyset(&signals)
+        unsafe sigaddset(&signals, SIGPIPE)
+        unsafe pthread_sigmask(SIG_BLOCK, &signals, nil)
+    }
 
     /// Calls `handler` on a dedicated thread for each signal received until the process exits. Call this method only
     /// once.

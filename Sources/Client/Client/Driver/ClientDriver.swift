@@ -38,6 +38,7 @@ public final class ClientDriver {
     private var offsetFetches: [UInt64: (CommittedOffsets) -> Void] = [:]
     var shareCommits: [UInt64: ([AcknowledgementOutcome]) -> Void] = [:]
     var transactionCompletions: [UInt64: (ClientError?) -> Void] = [:]
+    private var flushCompletions: [() -> Void] = []
     var leaveCompletions: [() -> Void] = []
     var operationCount: UInt64 = 0
 
@@ -101,6 +102,17 @@ extension ClientDriver {
     public func flush() {
         core.flush()
         scheduleAdvance()
+    }
+
+    /// Flushes like `flush()`, and calls `then` when all records that were appended before this call have completed.
+    public func flush(then: @escaping () -> Void) {
+        // A `flushed` effect that is already pending belongs to an earlier flush, so it must not complete this one.
+        runtime.loop.atEndOfIteration { [self] in
+            perform()
+            flushCompletions.append(then)
+            flush()
+            perform()
+        }
     }
 
     /// Replaces the consumer's assignment with these partitions.
@@ -262,7 +274,9 @@ extension ClientDriver {
                 callCompletions.removeValue(forKey: id)?(.failure(error))
             case .delivered(let delivery): onDelivery(delivery)
             case .bufferAvailable: onBufferAvailable()
-            case .flushed: onFlushed()
+            case .flushed:
+                onFlushed()
+                while !flushCompletions.isEmpty { flushCompletions.removeFirst()() }
             case .transactionCompleted(let operationID, let error):
                 transactionCompletions.removeValue(forKey: operationID)?(error)
             case .recordsReady: onRecords()

@@ -10,6 +10,8 @@ final class ConsumerRuntime {
     private let runtime: ClientRuntime
     private let closeTimeout: Duration
     private var waiting: (limit: Int, timer: TimerID, completion: Completion)?
+    private let pollReminderDelay: Duration?
+    private var pollReminder: TimerID?
     private var listener = RebalanceEventQueue()
     /// True once the application has interrupted the consumer. All later polls fail.
     private var isInterrupted = false
@@ -26,6 +28,7 @@ final class ConsumerRuntime {
     ) {
         self.runtime = runtime
         closeTimeout = consumer.group?.closeTimeout ?? .zero
+        pollReminderDelay = consumer.group.map { min($0.maxPollInterval / 10, .seconds(3)) }
         driver = ClientDriver(configuration, consumer: consumer, runtime: runtime)
         driver.onRecords = { [unowned self] in handleRecordsReady() }
         driver.onRebalance = { [unowned self] in listener.enqueue($0) }
@@ -47,6 +50,18 @@ final class ConsumerRuntime {
             self?.completePoll(.success([]))
         }
         waiting = (limit, timer, completion)
+    }
+
+    /// Fails the pending poll with `cancelled`. No records are lost, because a poll takes them only as it completes.
+    func cancelPoll() { completePoll(.failure(.cancelled)) }
+
+    /// Calls `remind` if this method is not called again soon. A slow application then polls before it has processed
+    /// all buffered records, so that commits and rebalances proceed and `max.poll.interval.ms` applies to a single
+    /// record.
+    func schedulePollReminder(_ remind: @escaping () -> Void) {
+        if let timer = pollReminder.take() { runtime.loop.cancelTimer(timer) }
+        guard let pollReminderDelay, !isClosed else { return }
+        pollReminder = runtime.loop.scheduleTimer(at: runtime.loop.now + pollReminderDelay, remind)
     }
 
     private func take(atMost limit: Int) -> Result<[FetchedChunk], ClientError>? {
@@ -83,6 +98,7 @@ final class ConsumerRuntime {
 
     /// Unregisters the rebalance listener, so that rebalances no longer wait for it.
     func stopListening() {
+        listener.end()
         driver.setHasRebalanceListener(false)
         driver.rebalanceListenerFinished()
     }

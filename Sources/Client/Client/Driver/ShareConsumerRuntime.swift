@@ -14,6 +14,7 @@ final class ShareConsumerRuntime {
     /// The collected acknowledgement results. Nil until the first call to `takeOutcomes`.
     private var outcomes: [AcknowledgementOutcome]?
     private var isClosed = false
+    private var isInterrupted = false
     private var hasEnded = false
     private var endWaiters: [@Sendable () -> Void] = []
 
@@ -42,7 +43,7 @@ final class ShareConsumerRuntime {
     /// Polls for records. Calls `completion` as soon as records or an error are available, or with an empty array after
     /// `timeout`.
     func poll(timeout: Duration, _ completion: @escaping Completion) {
-        guard !isClosed else { return completion(.failure(.closed)) }
+        guard !isClosed, !isInterrupted else { return completion(.failure(.closed)) }
         guard waiting == nil else {
             return completion(.failure(.limitExceeded(limit: 1, of: "polls of one consumer")))
         }
@@ -55,6 +56,15 @@ final class ShareConsumerRuntime {
             self?.completePoll(.success([]))
         }
         waiting = (timer, completion)
+    }
+
+    /// Fails the pending poll with `cancelled`.
+    func cancelPoll() { completePoll(.failure(.cancelled)) }
+
+    /// Fails pending and future polls with `closed`.
+    func interrupt() {
+        isInterrupted = true
+        completePoll(.failure(.closed))
     }
 
     private func take() -> Result<[ShareRecord], ClientError>? {

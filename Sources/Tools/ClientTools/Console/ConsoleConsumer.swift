@@ -268,15 +268,3 @@ private struct ConsoleRecordPrinter {
         return (isChunkComplete ? chunk.nextOffset : next, fault)
     }
 }
-
-extension ConsumerConfiguration {
-    static func parseIsolationLevel(_ text: String) throws(ToolFailure) -> IsolationLevel {
-        switch text {
-        case "read_uncommitted": return .readUncommitted
-        case "read_committed": return .readCommitted
-        default:
-            throw .failed(
-                "isolation level \(text): must be read_committed or read_uncommitted")
-        }
-    }
-}

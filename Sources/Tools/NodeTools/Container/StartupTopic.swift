@@ -1,5 +1,6 @@
 internal import Client
 internal import ClientAdmin
+internal import ClientSetup
 internal import Configuration
 internal import Model
 internal import Platform
@@ -89,7 +90,7 @@ struct StartupTopicCreator {
             client.tls?.checksHostNames = false
         }
         if listener.securityProtocol.usesSASL, let mechanism = node.interNodeMechanism(on: name) {
-            client.credentials = try Self.credentials(mechanism, node, listener: name, host: host)
+            client.credentials = try Self.credentials(mechanism, node, listener: name)
         }
         self.client = client
         self.host = host
@@ -97,7 +98,7 @@ struct StartupTopicCreator {
 
     /// Returns the credentials with which the node authenticates to other brokers.
     private static func credentials(
-        _ mechanism: SASLMechanism, _ node: NodeConfiguration, listener: String, host: ToolContext
+        _ mechanism: SASLMechanism, _ node: NodeConfiguration, listener: String
     ) throws(ToolFailure) -> ClientCredentials? {
         do throws(ConfigError) {
             if let login = try node.settings.externalLogin(of: listener, by: mechanism) {
@@ -111,7 +112,9 @@ struct StartupTopicCreator {
         for key in ["sasl.jaas.config", "sasl.oauthbearer.token.endpoint.url"] {
             properties[key] = node.settings.text(key, of: listener, by: mechanism)
         }
-        return try host.credentials(.saslPlaintext, properties)
+        do { return try ClientConfiguration.credentials(.saslPlaintext, properties) } catch {
+            throw ToolFailure(error)
+        }
     }
 
     /// Creates the topics and waits until all of them exist. An existing topic is left unchanged.

@@ -1,4 +1,5 @@
 package import Client
+package import ClientSetup
 
 /// An error that makes a tool exit with a non-zero exit code.
 package enum ToolFailure: Error, Sendable {
@@ -10,6 +11,7 @@ package enum ToolFailure: Error, Sendable {
     case exit(Int32)
 
     package init(_ error: ClientError) { self = .failed(error.description) }
+    package init(_ error: ClientSetupError) { self = .failed(error.description) }
 }
 
 /// Runs `body` and converts a `ClientError` into a `ToolFailure` whose message starts with `prefix`.

@@ -1,10 +1,10 @@
 internal import Bytes
 package import Client
 package import ClientAdmin
+internal import ClientSetup
 internal import Configuration
 internal import IdentityProviders
 package import Model
-internal import Networking
 package import Platform
 internal import Ports
 package import TextFormats
@@ -16,37 +16,25 @@ public struct ToolContext: Sendable {
     package let fileSystem: LinuxFileSystem
     /// Reports cluster outages on standard error. `admin(_:servers:limit:)` starts it.
     package let health = HealthMonitor()
-    private let makeRuntime: @Sendable () throws(Errno) -> ClientRuntime
+    private let identityProvider: any IdentityProvider
 
-    init(
-        output: ToolOutput, fileSystem: LinuxFileSystem,
-        runtime: @escaping @Sendable () throws(Errno) -> ClientRuntime
-    ) {
-        self.output = output
-        self.fileSystem = fileSystem
-        makeRuntime = runtime
-    }
-
-    /// Returns a context that uses the local file system and network, with one event loop per client.
+    /// Returns a context that uses the local file system and network.
     public static func linux() -> ToolContext {
         let output = ToolOutput.standard()
         let identityProvider = LinuxIdentityProvider(allowedURLs: JavaOptions.allowedOAuthURLs) {
             output.error("Warning: \($0)")
         }
         return ToolContext(
-            output: output, fileSystem: LinuxFileSystem(),
-            runtime: { () throws(Errno) in
-                let loop = try EpollLoop(name: "client")
-                try loop.start()
-                return ClientRuntime(
-                    loop: loop, transport: LinuxTransport(), entropy: LinuxEntropy(),
-                    identityProvider: identityProvider)
-            })
+            output: output, fileSystem: LinuxFileSystem(), identityProvider: identityProvider)
     }
 
+    /// Starts an event loop for a client.
     package func runtime() throws(ToolFailure) -> ClientRuntime {
-        do { return try makeRuntime() } catch {
-            throw .failed("The network client could not be started: \(error.reason)")
+        do {
+            return try ClientThread.startPermanently(
+                name: "client", identityProvider: identityProvider)
+        } catch {
+            throw ToolFailure(error)
         }
     }
 
@@ -115,10 +103,14 @@ public struct ToolContext: Sendable {
         var configuration = ClientConfiguration(bootstrapServers: servers)
         configuration.endpointType = isController ? .controllers : .brokers
         if let clientID { configuration.clientID = Identifier(clientID) }
-        try configuration.apply(properties)
-        let security = try securityProtocol(properties)
-        configuration.tls = try tlsSettings(security, properties)
-        configuration.credentials = try credentials(security, properties)
+        do {
+            try configuration.update(from: properties)
+            try configuration.updateSecurity(from: properties, jaasFile: JavaOptions.jaasFile) {
+                output.error("Warning: \($0)")
+            }
+        } catch {
+            throw ToolFailure(error)
+        }
         if let limit = try arguments.number("timeout-ms", in: 1...Int64(Int32.max)) {
             configuration.operationTimeout = .milliseconds(limit)
         }
@@ -167,36 +159,5 @@ extension Admin {
                     ? "Topic '\(topic)' does not exist. Create it with martlet topics --create"
                     : "Topic '\(topic)': \(code.name)")
         }
-    }
-}
-
-extension ClientConfiguration {
-    /// Applies the supported common client properties and ignores all others.
-    mutating func apply(_ properties: Properties) throws(ToolFailure) {
-        for key in properties.keys {
-            guard let value = properties[key] else { continue }
-            switch key {
-            case "client.id": clientID = Identifier(value)
-            case "request.timeout.ms": requestTimeout = try Self.milliseconds(key, value)
-            case "default.api.timeout.ms": operationTimeout = try Self.milliseconds(key, value)
-            case "retry.backoff.ms": retryBackoff = try Self.milliseconds(key, value)
-            case "retry.backoff.max.ms": retryBackoffMax = try Self.milliseconds(key, value)
-            case "reconnect.backoff.ms": reconnectBackoff = try Self.milliseconds(key, value)
-            case "reconnect.backoff.max.ms": reconnectBackoffMax = try Self.milliseconds(key, value)
-            case "metadata.max.age.ms": metadataMaxAge = try Self.milliseconds(key, value)
-            case "socket.connection.setup.timeout.ms":
-                connectTimeout = try Self.milliseconds(key, value)
-            default: break
-            }
-        }
-    }
-
-    private static func milliseconds(
-        _ key: String, _ value: String
-    ) throws(ToolFailure) -> Duration {
-        guard let number = Int64(value), number >= 0 else {
-            throw .failed("\(key)=\(value): must be a number of milliseconds")
-        }
-        return .milliseconds(number)
     }
 }

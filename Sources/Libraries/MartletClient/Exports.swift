@@ -1,0 +1,2 @@
+// `import MartletClient` also provides `Serde` and `RecordHeader`.
+@_exported public import Serialization

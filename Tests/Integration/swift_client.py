@@ -1,0 +1,81 @@
+"""The tests of MartletClient's public API that run against both Martlet and Apache Kafka.
+
+The scenarios and their assertions are in Tests/Libraries/ClientScenarios.
+"""
+
+import os
+import subprocess
+
+from cluster import BINARY, ROOT, run
+
+TIMEOUT = 240
+# The settings of a single node that can run every scenario.
+SETTINGS = {
+    "group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
+    "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1,
+    "share.coordinator.state.topic.num.partitions": 1, "share.coordinator.state.topic.replication.factor": 1,
+    "share.coordinator.state.topic.min.isr": 1, "group.share.heartbeat.interval.ms": 500,
+    "group.share.min.heartbeat.interval.ms": 500, "group.consumer.heartbeat.interval.ms": 500,
+    "group.consumer.min.heartbeat.interval.ms": 500}
+
+
+def program(name):
+    """Returns the path of a test program, which is beside the binary under test or in the debug build."""
+    for directory in os.path.dirname(BINARY), os.path.join(ROOT, ".build", "debug"):
+        if os.path.exists(path := os.path.join(directory, name)):
+            return path
+    raise AssertionError(f"{name} has not been built. Run: swift build --product {name}")
+
+
+def run_scenario(name, cluster, **properties):
+    settings = {"bootstrap.servers": cluster.bootstrap, **properties}
+    done = subprocess.run(
+        [program("ClientScenarios"), name, *(f"{key.replace('_', '.')}={value}" for key, value in settings.items())],
+        capture_output=True, text=True, timeout=TIMEOUT, env={**os.environ, "SWIFT_BACKTRACE": "enable=no"})
+    if done.returncode != 0 or done.stdout != f"{name} passed\n" or done.stderr:
+        raise AssertionError(f"The scenario {name} exited {done.returncode}\n{done.stdout}{done.stderr[:3000]}")
+
+
+class Scenarios:
+    """A mixin for a test case that has a running `cluster`."""
+
+    def test_typed_records_survive_a_round_trip(self):
+        run_scenario("roundTrip", self.cluster)
+
+    def test_a_full_buffer_suspends_producers_and_preserves_order(self):
+        run_scenario("backpressure", self.cluster)
+
+    def test_only_processed_records_are_committed(self):
+        for protocol in "classic", "consumer":
+            run_scenario("commits", self.cluster, group_protocol=protocol)
+
+    def test_a_slow_consumer_commits_within_one_fetch(self):
+        run_scenario("slowConsumer", self.cluster)
+
+    def test_a_rebalance_listener_receives_the_assignment(self):
+        run_scenario("rebalances", self.cluster)
+
+    def test_transactions_commit_abort_and_fence(self):
+        for protocol in "classic", "consumer":
+            run_scenario("transactions", self.cluster, group_protocol=protocol)
+
+    def test_a_share_group_redelivers_only_released_records(self):
+        run_scenario("shareGroup", self.cluster)
+
+    def test_the_admin_client_manages_topics_and_groups(self):
+        run_scenario("admin", self.cluster)
+
+    def test_bad_input_causes_specific_errors(self):
+        run_scenario("badInput", self.cluster)
+
+    def test_cancelled_clients_shut_down_gracefully(self):
+        run_scenario("cancellation", self.cluster)
+
+    def test_transactions_work_with_transaction_version_1(self):
+        self.set_transaction_version("downgrade", 1)
+        self.addCleanup(self.set_transaction_version, "upgrade", 2)
+        run_scenario("transactions", self.cluster)
+
+    def set_transaction_version(self, direction, level):
+        run("features", "--bootstrap-server", self.cluster.bootstrap, direction, "--feature",
+            f"transaction.version={level}")

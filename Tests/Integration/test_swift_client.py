@@ -1,0 +1,82 @@
+"""Tests MartletClient against real nodes, and as a dependency of another package."""
+
+import glob
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+from cluster import ROOT, Cluster
+from logins import PASSWORDS, LoginCluster, scram
+from swift_client import SETTINGS, Scenarios, run_scenario
+
+BUILD_TIMEOUT = 1800
+
+
+class PublicAPI(Scenarios, unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(1, **SETTINGS)
+        cls.addClassCleanup(cls.cluster.stop)
+        cls.cluster.start()
+
+    def test_waits_for_an_unreachable_cluster_end_by_cancellation_or_timeout(self):
+        run_scenario("unreachable", self.cluster)
+
+    def test_the_library_leaves_signals_threads_and_descriptors_unchanged(self):
+        run_scenario("hostProcess", self.cluster)
+
+
+class Security(unittest.TestCase):
+    def test_tls_and_sasl_work_from_properties_and_from_typed_settings(self):
+        with LoginCluster(1, encrypted=True, **SETTINGS) as cluster:
+            cluster.start()
+            tls = {"ssl.truststore.type": "PEM", "ssl.truststore.location": cluster.certificates.authority}
+            run_scenario("security", cluster, test_password=PASSWORDS["ann"], **tls)
+            run_scenario("hostProcess", cluster, security_protocol="SASL_SSL", sasl_mechanism="SCRAM-SHA-256",
+                         sasl_jaas_config=scram("ann", PASSWORDS["ann"]), **tls)
+
+
+class ExamplePackage(unittest.TestCase):
+    def call(self, directory, *command):
+        done = subprocess.run(command, cwd=directory, capture_output=True, text=True, timeout=BUILD_TIMEOUT)
+        self.assertEqual(done.returncode, 0, f"{' '.join(command)}\n{done.stdout[-4000:]}{done.stderr[-4000:]}")
+        return done.stdout
+
+    def tagged_copy(self, directory):
+        """Commits the working tree's package to a new repository, tags it, and returns its URL."""
+        copy = os.path.join(directory, "martlet")
+        for folder in "Sources", "Tests":
+            shutil.copytree(os.path.join(ROOT, folder), os.path.join(copy, folder))
+        shutil.copy(os.path.join(ROOT, "Package.swift"), copy)
+        identity = ["-c", "user.name=Test", "-c", "user.email=test@example.com"]
+        for arguments in ["init"], ["add", "."], ["commit", "--no-verify", "-m", "Release"], ["tag", "0.1.0"]:
+            self.call(copy, "git", *identity, *arguments)
+        return f"file://{copy}"
+
+    def test_the_example_builds_from_a_version_tag_without_the_server_and_runs(self):
+        with tempfile.TemporaryDirectory(prefix="martlet-example-") as directory:
+            example = os.path.join(directory, "example")
+            shutil.copytree(os.path.join(ROOT, "docs", "examples", "swift"), example,
+                            ignore=shutil.ignore_patterns(".build"))
+            with open(os.path.join(example, "Package.swift"), "r+") as manifest:
+                text, local = manifest.read(), '.package(name: "martlet", path: "../../..")'
+                self.assertIn(local, text)
+                manifest.seek(0)
+                manifest.truncate()
+                manifest.write(text.replace(local, f'.package(url: "{self.tagged_copy(directory)}", from: "0.1.0")'))
+            self.call(example, "swift", "build")
+
+            objects = glob.glob(os.path.join(example, ".build", "*", "debug", "*.build", "**", "*.o"), recursive=True)
+            compiled = {part.removesuffix(".build").removeprefix("_Martlet")
+                        for path in objects for part in path.split(os.sep) if part.endswith(".build")}
+            self.assertLessEqual({"MartletClient", "ClientCore", "Model", "Client"}, compiled)
+            for layer in "Server", "StateMachines", "Tools", "Simulation":
+                self.assertEqual(compiled & set(os.listdir(os.path.join(ROOT, "Sources", layer))), set())
+            self.assertNotIn("LogStorage", compiled)
+
+            with Cluster(1, **SETTINGS) as cluster:
+                cluster.start()
+                output = self.call(example, os.path.join(example, ".build", "debug", "shop"), cluster.bootstrap)
+            self.assertEqual(output, "ann ordered 2 x tea\nbob ordered 1 x coffee\n")

@@ -1,0 +1,32 @@
+// ClientScenarios NAME [PROPERTY=VALUE...]: runs one scenario through MartletClient's public API against a real
+// cluster. Tests/Integration/test_swift_client.py and Tests/Interop/test_swift_client.py start this program.
+
+import MartletClient
+
+let scenarios: [String: @Sendable (Scenario) async throws -> Void] = [
+    "roundTrip": { try await $0.roundTrip() },
+    "backpressure": { try await $0.backpressure() },
+    "commits": { try await $0.commits() },
+    "slowConsumer": { try await $0.slowConsumer() },
+    "rebalances": { try await $0.rebalances() },
+    "transactions": { try await $0.transactions() },
+    "shareGroup": { try await $0.shareGroup() },
+    "admin": { try await $0.admin() },
+    "badInput": { try await $0.badInput() },
+    "cancellation": { try await $0.cancellation() },
+    "unreachable": { try await $0.unreachable() },
+    "security": { try await $0.security() },
+    "hostProcess": { try await $0.hostProcess() },
+]
+
+let name = CommandLine.arguments[1]
+var properties = ["auto.offset.reset": "earliest"]
+for argument in CommandLine.arguments.dropFirst(2) {
+    let parts = argument.split(separator: "=", maxSplits: 1)
+    properties[String(parts[0])] = String(parts[1])
+}
+guard let scenario = scenarios[name] else {
+    throw ExpectationFailure(description: "no scenario \(name)")
+}
+try await scenario(Scenario(KafkaConfiguration(properties: properties)))
+print("\(name) passed")
