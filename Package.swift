@@ -207,7 +207,11 @@ let streams: [Target] = [
         "StreamsCore", in: "Streams",
         uses: ["Bytes", "Model", "Patterns", "Serialization", "StreamsState"], optimize: .speed),
     module(
-        "MartletStreams", in: "Streams", uses: ["Serialization", "StreamsState", "StreamsCore"]),
+        "StreamsDSL", in: "Streams",
+        uses: ["Model", "Serialization", "StreamsState", "StreamsCore"], optimize: .speed),
+    module(
+        "MartletStreams", in: "Streams",
+        uses: ["Serialization", "StreamsState", "StreamsCore", "StreamsDSL"]),
     module(
         "MartletStreamsTesting", in: "Streams",
         uses: ["Model", "Serialization", "StreamsState", "StreamsCore"]),
@@ -439,6 +443,11 @@ let unitTests: [Target] = [
     tests(
         "StreamsEngineTests", in: "Streams",
         uses: ["Model", "Serialization", "StreamsState", "StreamsCore", "MartletStreamsTesting"]),
+    tests(
+        "StreamsDSLTests", in: "Streams",
+        uses: [
+            "Serialization", "StreamsState", "StreamsCore", "StreamsDSL", "MartletStreamsTesting",
+        ]),
     tests(
         "BrokerTests", in: "Server",
         uses: [

@@ -128,7 +128,7 @@ enum ModuleLayers {
     /// The modules that must not use Swift concurrency, because they run on event loops or perform no I/O.
     static let synchronousModules = ModuleSet(
         layers: [.core, .formats, .stateMachines, .io, .server],
-        modules: ["ClientCore", "StreamsState", "StreamsCore"])
+        modules: ["ClientCore", "StreamsState", "StreamsCore", "StreamsDSL"])
 
     /// The modules that may use `unsafe`.
     static let unsafeModules: Set<String> = [

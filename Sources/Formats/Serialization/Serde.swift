@@ -15,6 +15,8 @@ public struct Serde<Value>: Sendable {
     let deserializer: @Sendable ([UInt8], SerializationContext) throws -> Value
     /// The size in bytes of every value, if Kafka's list serde omits the lengths of such elements.
     var fixedSize: Int?
+    /// The number of trailing bytes of a key that a Streams sink excludes from partitioning, such as a window.
+    package var unpartitionedSuffix = 0
 
     /// Creates a serde from two functions, which may be called concurrently.
     public init(

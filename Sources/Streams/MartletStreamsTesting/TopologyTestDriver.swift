@@ -26,11 +26,14 @@ public final class TopologyTestDriver {
     private var unread: [String: [StreamRecord<[UInt8], [UInt8]>]] = [:]
     private var failure: (any Error)?
 
-    /// Starts the topology. A `cacheBytes` of zero disables the record caches.
+    /// Starts the topology. A `cacheBytes` of zero disables the record caches. As in Kafka's driver, closed
+    /// windows are emitted at once. With `throttlesWindows`, they wait for `options.windowEmitInterval` instead.
     public init(
         _ topology: Topology, options: ProcessingOptions = ProcessingOptions(applicationID: "test"),
-        cacheBytes: Int = 10 << 20, wallClockTime: Int64 = 0
+        cacheBytes: Int = 10 << 20, wallClockTime: Int64 = 0, throttlesWindows: Bool = false
     ) throws {
+        var options = options
+        if !throttlesWindows { options.windowEmitInterval = .zero }
         let plan = try TopologyPlan(topology, applicationID: options.applicationID)
         self.wallClockTime = wallClockTime
         global = try plan.global.map {

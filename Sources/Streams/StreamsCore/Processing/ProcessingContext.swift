@@ -104,6 +104,16 @@ public class ProcessingContext {
         task.commitHooks.append((processorName, { _ in try callback() }))
     }
 
+    /// Returns the object that the processors of this task share under `name`. The first call creates it.
+    package final func shared<Object: AnyObject>(_ name: String, make: () throws -> Object)
+        rethrows -> Object
+    {
+        if let object = task.sharedObjects[name] as? Object { return object }
+        let object = try make()
+        task.sharedObjects[name] = object
+        return object
+    }
+
     /// A value that is committed with the task's input offsets (Kafka's `ProcessorMetadata`). It must never decrease.
     package final subscript(metadata key: String) -> Int64? {
         get { task.processorMetadata[key] }

@@ -53,6 +53,7 @@ final class TaskContext: ChangelogWriter {
     let wallClockPunctuations = PunctuationQueue()
     var quietInputHooks: [Hook] = []
     var commitHooks: [Hook] = []
+    var sharedObjects: [String: AnyObject] = [:]
 
     init(
         id: StreamTaskID, options: ProcessingOptions, state: TaskState,
@@ -77,6 +78,7 @@ final class TaskContext: ChangelogWriter {
         wallClockPunctuations.removeAll()
         quietInputHooks = []
         commitHooks = []
+        sharedObjects = [:]
     }
 
     // MARK: Output

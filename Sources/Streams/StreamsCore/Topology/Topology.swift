@@ -29,6 +29,8 @@ public struct Topology: Sendable {
 
     // MARK: Sources
 
+    package var sourceNames: [String] { nodes.filter { $0.sourceTopics != nil }.map(\.name) }
+
     /// Adds a source. An `offsetReset` or a `timestampExtractor` that is nil defaults to the application's setting.
     @discardableResult
     public mutating func addSource<Key, Value>(

@@ -2,8 +2,13 @@
 ///
 /// Each node stores the first 24 bytes of its keys inline, so most comparisons read no other memory. Removal drops
 /// empty nodes and does not merge sparse ones. That never increases the height of the tree.
-final class OrderedByteMap<Value> {
+package final class OrderedByteMap<Value> {
     private var root = Node()
+
+    package init() {}
+
+    /// The entry with the smallest key.
+    package var first: (key: [UInt8], value: Value)? { entries(limit: 1).first }
 
     var isEmpty: Bool { root.keys.isEmpty && root.children.isEmpty }
 
@@ -18,7 +23,7 @@ final class OrderedByteMap<Value> {
 
     /// Inserts or replaces a value, and returns the previous one.
     @discardableResult
-    func set(_ value: Value, for key: [UInt8]) -> Value? {
+    package func set(_ value: Value, for key: [UInt8]) -> Value? {
         let previous = root.insert(value, key, KeyPrefix(key))
         if root.isOverfull {
             let parent = Node()
@@ -29,7 +34,7 @@ final class OrderedByteMap<Value> {
         return previous
     }
 
-    func remove(_ key: [UInt8]) {
+    package func remove(_ key: [UInt8]) {
         root.remove(key, KeyPrefix(key))
         while root.children.count == 1 { root = root.children[0] }
     }

@@ -19,6 +19,10 @@ package final class ByteStore {
     private(set) var cache: RecordCache?
     var flushListener: (needsOldValues: Bool, receive: (Update) throws -> Void)?
     var isClosed = false
+    /// Windows and sessions from this time on are not deleted, even after they have expired.
+    var retainedFrom = Int64.max
+    /// The first segment that this instance has not deleted.
+    private var firstSegment: Int32 = 0
     private let kind: StoreConfiguration.Kind
     private let storesHeaders: Bool
     /// The topic to which the store writes its changes.
@@ -108,6 +112,15 @@ package final class ByteStore {
         if cache != nil { return try set(value, for: localKey) }
         keyspace.set(value, for: localKey)
         if loggedTopic != nil { try log(key.changelogKey(isSession: isSession), value) }
+    }
+
+    /// Logs a tombstone for a window without changing the entries. As in Kafka, this advances the retention
+    /// period of an in-memory store only.
+    func logDeletion(of key: SegmentedKey) throws {
+        if !descriptor.configuration.isPersistent {
+            metadata.observedTime = max(metadata.observedTime, key.time)
+        }
+        if loggedTopic != nil { try log(key.changelogKey(isSession: isSession), nil) }
     }
 
     /// Writes a version and logs it. Returns false if it is older than the history retention period.
@@ -216,10 +229,10 @@ package final class ByteStore {
         switch kind {
         case .keyValue, .versioned: break
         case .window, .session:
-            let first = segments.segment(
-                of: segments.firstLiveTime(observedTime: metadata.observedTime))
-            let previous = segments.firstLiveTime(observedTime: committedMetadata.observedTime)
-            guard first > segments.segment(of: previous) else { return }
+            let live = segments.firstLiveTime(observedTime: metadata.observedTime)
+            let first = segments.segment(of: min(live, retainedFrom))
+            guard first > firstSegment else { return }
+            firstSegment = first
             let expired = ByteRange(upper: SegmentedKey.prefix(segment: first, key: nil))
             batch.append(.deleteRange(keyspace: keyspace.identifier, range: expired))
         }
@@ -255,5 +268,6 @@ package final class ByteStore {
         cache?.removeAll()
         keyspace.discardUncommittedWrites()
         metadata = committedMetadata
+        firstSegment = 0
     }
 }

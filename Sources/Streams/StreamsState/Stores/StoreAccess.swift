@@ -62,6 +62,24 @@ package struct StoreAccess {
         }
     }
 
+    /// Returns the windows or sessions in a range of times, including expired ones, ordered by time, suffix and key.
+    func retainedEntries(times: ClosedRange<Int64>) throws -> [(SegmentedKey, StoredValue)] {
+        func prefix(_ time: Int64) -> [UInt8] {
+            SegmentedKey.prefix(segment: store.segments.segment(of: time), key: nil)
+        }
+        let range = ByteRange(
+            lower: prefix(times.lowerBound),
+            upper: ByteRange(prefix: prefix(times.upperBound)).upper)
+        var cursor = ByteCursor(self, ranges: [range], reversed: false)
+        var entries: [(SegmentedKey, StoredValue)] = []
+        while let entry = try cursor.next() {
+            guard let key = SegmentedKey.decode(entry.key) else { throw store.keyspace.corruption }
+            if times.contains(key.time) { entries.append((key, entry.value)) }
+        }
+        // The sort is stable, and the cursor returns the entries of one segment in key order.
+        return entries.sorted { ($0.0.time, $0.0.suffix) < ($1.0.time, $1.0.suffix) }
+    }
+
     /// Returns one range per segment. There are at most three, because a segment covers half the retention period.
     private func segmentRanges(keys: (lower: [UInt8]?, upper: [UInt8]?), times: ClosedRange<Int64>)
         -> [ByteRange]

@@ -40,9 +40,9 @@ public final class WindowStore<Key, Value> {
         let store = try access.writable()
         var key = SegmentedKey(key: try codec.encode(key: key), time: windowStart, suffix: 0)
         if retainsDuplicates {
-            guard value != nil else { return }
             store.metadata.sequence = (store.metadata.sequence &+ 1) & .max
             key.suffix = Int64(store.metadata.sequence)
+            guard value != nil else { return try store.logDeletion(of: key) }
         }
         try store.set(codec.encode(value, timestamp: timestamp, headers: headers), for: key)
     }
@@ -69,6 +69,29 @@ public final class WindowStore<Key, Value> {
         let keys = (try lower.map(codec.encode(key:)), try upper.map(codec.encode(key:)))
         return access.scan(keys: keys, times: (earliest, latest), reversed: reversed) {
             [self] found, value in
+            try codec.entry(windowed(codec.decode(key: found.key), start: found.time), value)
+        }
+    }
+
+    /// Replaces the value of a window with the result of `transform`, and serializes the key only once.
+    package func update(
+        _ key: Key, windowStart: Int64,
+        _ transform: (Timestamped<Value>?) throws -> Timestamped<Value?>
+    ) throws {
+        let key = SegmentedKey(key: try codec.encode(key: key), time: windowStart, suffix: 0)
+        let new = try transform(codec.timestamped(access.value(for: key)))
+        try access.writable().set(
+            codec.encode(new.value, timestamp: new.timestamp, headers: new.headers), for: key)
+    }
+
+    /// Keeps the windows that start at or after `time` available to `retainedWindows`, even after they expire.
+    package func retain(from time: Int64) { access.store.retainedFrom = time }
+
+    /// Returns the windows with a start in `starts`, including expired ones, ordered by start and then by key.
+    package func retainedWindows(starts: ClosedRange<Int64>) throws
+        -> [StoreEntry<Windowed<Key>, Value>]
+    {
+        try access.retainedEntries(times: starts).map { found, value in
             try codec.entry(windowed(codec.decode(key: found.key), start: found.time), value)
         }
     }

@@ -1,0 +1,74 @@
+import StreamsCore
+
+extension KStream {
+    /// Divides the stream into branches (KIP-418). A record goes to the first branch that accepts it.
+    ///
+    ///     let orders = stream.split()
+    ///     orders.branch { _, order in order.total > 1000 }.to("large-orders")
+    ///     orders.defaultBranch().to("small-orders")
+    public func split(named: String? = nil) -> BranchedKStream<Key, Value> {
+        BranchedKStream(self, name: graph.name("KSTREAM-BRANCH-", given: named))
+    }
+}
+
+/// The branches of a stream. Without a default branch, the records that no branch accepts are dropped.
+public struct BranchedKStream<Key, Value> {
+    private final class Routes {
+        var branches: [(child: String, accepts: @Sendable (Key?, Value?) throws -> Bool)] = []
+        var hasDefault = false
+    }
+
+    private let splitter: KStream<Key, Value>
+    private let routes: Routes
+
+    fileprivate init(_ source: KStream<Key, Value>, name: String) {
+        let routes = Routes()
+        let node = source.graph.add(name, after: [source.node]) { topology, node in
+            try topology.addOperator(name, parents: node.parentNames) {
+                [branches = routes.branches] (context: ProcessorContext<Key, Value>) in
+                { (record: StreamRecord<Key, Value>) in
+                    for branch in branches where try branch.accepts(record.key, record.value) {
+                        return try context.forward(record, to: branch.child)
+                    }
+                }
+            }
+        }
+        self.routes = routes
+        splitter = source.continued(by: node, serdes: source.serdes)
+    }
+
+    /// Adds a branch for the records that `accepts` selects. It receives no tombstones. `named` is appended to the
+    /// name of the split.
+    public func branch(
+        named: String? = nil, _ accepts: @escaping @Sendable (Key?, Value) throws -> Bool
+    )
+        -> KStream<Key, Value>
+    {
+        branchWithNulls(named: named) { key, value in
+            try value.map { try accepts(key, $0) } ?? false
+        }
+    }
+
+    /// Adds a branch whose predicate also receives tombstones.
+    public func branchWithNulls(
+        named: String? = nil, _ accepts: @escaping @Sendable (Key?, Value?) throws -> Bool
+    ) -> KStream<Key, Value> {
+        let graph = splitter.graph
+        let name = splitter.node.name + (named ?? String(routes.branches.count + 1))
+        graph.require(
+            !routes.hasDefault, "Branch \(name) follows the default branch. Add it earlier.")
+        graph.name(name)
+        routes.branches.append((name, accepts))
+        let node = graph.add(name, after: [splitter.node]) { topology, node in
+            try topology.addPassThrough(
+                name, parents: node.parentNames, of: StreamRecord<Key, Value>.self)
+        }
+        return splitter.continued(by: node, serdes: splitter.serdes)
+    }
+
+    /// Adds the last branch, which receives all remaining records.
+    public func defaultBranch(named: String? = nil) -> KStream<Key, Value> {
+        defer { routes.hasDefault = true }
+        return branchWithNulls(named: named ?? "0") { _, _ in true }
+    }
+}

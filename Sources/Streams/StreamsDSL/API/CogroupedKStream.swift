@@ -1,0 +1,125 @@
+import Serialization
+import StreamsCore
+public import StreamsState
+
+extension KGroupedStream {
+    /// Starts an aggregation of several streams into one table and one store (KIP-150).
+    ///
+    ///     let customers = carts.cogroup(from: Customer()) { _, cart, customer in customer.adding(cart) }
+    ///         .cogroup(purchases) { _, purchase, customer in customer.adding(purchase) }
+    ///         .aggregate(as: "customers")
+    public func cogroup<Aggregate>(
+        from initial: @autoclosure @escaping @Sendable () -> Aggregate,
+        _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
+    ) -> CogroupedKStream<Key, Aggregate> {
+        CogroupedKStream(
+            graph: input.graph, keySerde: input.serdes.key, initial: initial, members: []
+        )
+        .cogroup(self, add)
+    }
+}
+
+/// Grouped streams that are aggregated together. Each stream has its own function that adds a value.
+public struct CogroupedKStream<Key, Aggregate> {
+    fileprivate let graph: LogicalGraph
+    fileprivate let keySerde: Serde<Key>?
+    fileprivate let initial: @Sendable () -> Aggregate
+    fileprivate var members: [any CogroupMember<Key, Aggregate>]
+
+    /// Adds a stream.
+    public func cogroup<Value>(
+        _ group: KGroupedStream<Key, Value>,
+        _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
+    ) -> Self {
+        var copy = self
+        copy.members.append(Member(group: group, aggregator: .folding(from: initial, add)))
+        return copy
+    }
+
+    /// Aggregates the streams by key.
+    public func aggregate(
+        as materialized: Materialized<Key, Aggregate>? = nil, named: String? = nil
+    )
+        -> KTable<Key, Aggregate>
+    {
+        build(KeyedAggregation(), as: materialized, named: named, merge: nil)
+    }
+
+    /// Aggregates the streams by key and time window.
+    public func aggregateWindows(
+        _ windows: TimeWindows, as materialized: Materialized<Key, Aggregate>? = nil,
+        named: String? = nil
+    ) -> KTable<Windowed<Key>, Aggregate> {
+        build(
+            TimeWindowAggregation(windows: windows, emit: .onUpdate), as: materialized,
+            named: named,
+            merge: nil)
+    }
+
+    /// Aggregates the streams by key and session. `merge` combines the aggregates of two sessions.
+    public func aggregateSessions(
+        _ windows: SessionWindows, as materialized: Materialized<Key, Aggregate>? = nil,
+        named: String? = nil,
+        merge: @escaping @Sendable (Key, Aggregate, Aggregate) throws -> Aggregate
+    ) -> KTable<Windowed<Key>, Aggregate> {
+        build(
+            SessionAggregation(windows: windows, emit: .onUpdate), as: materialized, named: named,
+            merge: merge)
+    }
+
+    private func build<ResultKey>(
+        _ kind: some AggregationKind<Key, ResultKey>,
+        as materialized: Materialized<Key, Aggregate>?,
+        named: String?, merge: (@Sendable (Key, Aggregate, Aggregate) throws -> Aggregate)?
+    ) -> KTable<ResultKey, Aggregate> {
+        let prefix = "COGROUPKSTREAM-AGGREGATE-"
+        let store = graph.store(materialized, inheriting: Serdes(keySerde), prefix: prefix)
+        let output = TableOutput()
+        let inputs = members.map { $0.prepare(kind, store: store, output: output, merge: merge) }
+        let sources = inputs.flatMap(\.sources)
+        graph.copartition(sources)
+        let aggregations = inputs.enumerated().map { index, input in
+            input.add(graph.name(prefix, given: named, suffix: "-cogroup-agg-\(index)"))
+        }
+        let name = graph.name("COGROUPKSTREAM-MERGE-", given: named, suffix: "-cogroup-merge")
+        let node = graph.add(name, after: aggregations) { topology, node in
+            try topology.addPassThrough(
+                name, parents: node.parentNames, of: StreamRecord<ResultKey, Change<Aggregate>>.self
+            )
+        }
+        return KTable(
+            aggregatedBy: kind, store: store, output: output, graph: graph, node: node,
+            sources: sources)
+    }
+}
+
+/// One stream of a cogroup, without its value type.
+private protocol CogroupMember<Key, Aggregate> {
+    associatedtype Key
+    associatedtype Aggregate
+
+    /// Repartitions the stream if necessary. Returns its sources, and a function that adds its named processor.
+    func prepare<ResultKey>(
+        _ kind: some AggregationKind<Key, ResultKey>, store: StoreSpec<Key, Aggregate>,
+        output: TableOutput, merge: (@Sendable (Key, Aggregate, Aggregate) throws -> Aggregate)?
+    ) -> (sources: [String], add: (String) -> GraphNode)
+}
+
+private struct Member<Key, Value, Aggregate>: CogroupMember {
+    let group: KGroupedStream<Key, Value>
+    let aggregator: Aggregator<Key, Value, Aggregate>
+    let repartition = SharedRepartition()
+
+    func prepare<ResultKey>(
+        _ kind: some AggregationKind<Key, ResultKey>, store: StoreSpec<Key, Aggregate>,
+        output: TableOutput, merge: (@Sendable (Key, Aggregate, Aggregate) throws -> Aggregate)?
+    ) -> (sources: [String], add: (String) -> GraphNode) {
+        let input = group.partitioned(storeName: store.name, through: repartition, isShared: true)
+        var aggregator = aggregator
+        if let merge { aggregator.merge = merge }
+        return (
+            input.sources,
+            { input.addAggregation($0, kind, aggregator, store: store, output: output) }
+        )
+    }
+}

@@ -1,0 +1,237 @@
+public import Serialization
+import StreamsCore
+public import StreamsState
+
+extension KStream {
+    /// Groups the records by their key. If the key may have changed, an aggregation first repartitions the stream
+    /// with these serdes. `named` then names the repartition topic, and all aggregations of the group share it.
+    public func groupByKey(named: String? = nil, key: Serde<Key>? = nil, value: Serde<Value>? = nil)
+        -> KGroupedStream<Key, Value>
+    {
+        KGroupedStream(
+            input: continued(by: node, serdes: serdes.overridden(key: key, value: value)),
+            name: named)
+    }
+
+    /// Groups the records by a new key, through a repartition topic. Records for which `select` returns nil are
+    /// dropped.
+    @inlinable
+    public func groupBy<NewKey>(
+        named: String? = nil, key: Serde<NewKey>? = nil, value: Serde<Value>? = nil,
+        _ select: @escaping @Sendable (Key?, Value) throws -> NewKey?
+    ) -> KGroupedStream<NewKey, Value> {
+        selectKey(named: named, select).groupByKey(named: named, key: key, value: value)
+    }
+}
+
+/// A stream whose records are grouped by key, ready to be aggregated into a table.
+///
+/// Aggregations drop records that have no key or no value. The timestamp of an aggregate is that of its latest
+/// record. `as` configures the store, and `named` names the processor.
+public struct KGroupedStream<Key, Value> {
+    let input: KStream<Key, Value>
+    let name: String?
+    private let repartition = SharedRepartition()
+
+    fileprivate init(input: KStream<Key, Value>, name: String?) {
+        self.input = input
+        self.name = name
+    }
+
+    /// Counts the records of each key.
+    public func count(as materialized: Materialized<Key, Int64>? = nil, named: String? = nil)
+        -> KTable<Key, Int64>
+    {
+        skipNumberOfUnnamedCount(materialized)
+        return aggregate(KeyedAggregation(), .counting, as: materialized, named: named)
+    }
+
+    /// Combines the values of each key. The first value of a key is its first aggregate.
+    public func reduce(
+        as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
+        _ combine: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
+    ) -> KTable<Key, Value> {
+        reduce(KeyedAggregation(), as: materialized, named: named, combine)
+    }
+
+    /// Folds the values of each key into an aggregate. If `add` returns nil, the row is deleted.
+    ///
+    ///     orders.groupByKey().aggregate(from: 0.0) { _, order, total in total + order.price }
+    public func aggregate<Aggregate>(
+        from initial: @autoclosure @escaping @Sendable () -> Aggregate,
+        as materialized: Materialized<Key, Aggregate>? = nil, named: String? = nil,
+        _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
+    ) -> KTable<Key, Aggregate> {
+        aggregate(KeyedAggregation(), .folding(from: initial, add), as: materialized, named: named)
+    }
+
+    /// Aggregates in time windows.
+    ///
+    ///     clicks.groupByKey().windowed(by: .tumbling(.seconds(60), grace: .seconds(5))).count()
+    public func windowed(by windows: TimeWindows, emit: EmitStrategy = .onUpdate)
+        -> TimeWindowedKStream<Key, Value>
+    {
+        TimeWindowedKStream(group: self, kind: TimeWindowAggregation(windows: windows, emit: emit))
+    }
+
+    /// Aggregates in sessions.
+    ///
+    ///     clicks.groupByKey().sessions(by: .inactivity(.seconds(1800))).count()
+    public func sessions(by windows: SessionWindows, emit: EmitStrategy = .onUpdate)
+        -> SessionWindowedKStream<Key, Value>
+    {
+        SessionWindowedKStream(group: self, kind: SessionAggregation(windows: windows, emit: emit))
+    }
+
+    /// Kafka's `count(Materialized)` takes an additional number if the store has no name.
+    fileprivate func skipNumberOfUnnamedCount(_ materialized: Materialized<Key, Int64>?) {
+        if let materialized, materialized.name == nil { input.graph.storeName("") }
+    }
+
+    fileprivate func reduce<ResultKey>(
+        _ kind: some AggregationKind<Key, ResultKey>, as materialized: Materialized<Key, Value>?,
+        named: String?, _ combine: @escaping @Sendable (Value, Value) throws -> Value
+    ) -> KTable<ResultKey, Value> {
+        var materialized = materialized ?? Materialized()
+        materialized.valueSerde = materialized.valueSerde ?? input.serdes.value
+        return aggregate(
+            kind, .reducing(combine), as: materialized, named: named, prefix: "KSTREAM-REDUCE-")
+    }
+
+    fileprivate func aggregate<ResultKey, Aggregate>(
+        _ kind: some AggregationKind<Key, ResultKey>,
+        _ aggregator: Aggregator<Key, Value, Aggregate>,
+        as materialized: Materialized<Key, Aggregate>?, named: String?,
+        prefix: String = "KSTREAM-AGGREGATE-"
+    ) -> KTable<ResultKey, Aggregate> {
+        let graph = input.graph
+        let store = graph.store(materialized, inheriting: Serdes(input.serdes.key), prefix: prefix)
+        let processor = graph.name(prefix, given: named)
+        let input = partitioned(storeName: store.name, through: repartition, isShared: name != nil)
+        let output = TableOutput()
+        let node = input.addAggregation(processor, kind, aggregator, store: store, output: output)
+        return KTable(
+            aggregatedBy: kind, store: store, output: output, graph: graph, node: node,
+            sources: input.sources)
+    }
+
+    /// Returns the input, which is repartitioned if necessary.
+    func partitioned(storeName: String, through shared: SharedRepartition, isShared: Bool)
+        -> KStream<Key, Value>
+    {
+        guard input.isRekeyed else { return input }
+        let topic = Repartition(baseName: name ?? storeName, serdes: input.serdes)
+        return input.repartitioned(
+            through: shared.node(for: topic, isShared: isShared, in: input.graph),
+            serdes: input.serdes)
+    }
+}
+
+/// A grouped stream that is aggregated in time windows. The store's keys are those of the stream.
+///
+/// Except in sliding windows, a tombstone is an event: it is counted, and it causes an update of its windows.
+public struct TimeWindowedKStream<Key, Value> {
+    fileprivate let group: KGroupedStream<Key, Value>
+    fileprivate let kind: TimeWindowAggregation<Key>
+
+    /// Counts the records of each key and window.
+    public func count(as materialized: Materialized<Key, Int64>? = nil, named: String? = nil)
+        -> KTable<Windowed<Key>, Int64>
+    {
+        if kind.windows.kind != .sliding { group.skipNumberOfUnnamedCount(materialized) }
+        return group.aggregate(kind, .counting, as: materialized, named: named)
+    }
+
+    /// Combines the values of each key and window.
+    public func reduce(
+        as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
+        _ combine: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
+    ) -> KTable<Windowed<Key>, Value> {
+        group.reduce(kind, as: materialized, named: named, combine)
+    }
+
+    /// Folds the values of each key and window. Without `onTombstone`, a tombstone leaves the aggregate unchanged.
+    public func aggregate<Aggregate>(
+        from initial: @autoclosure @escaping @Sendable () -> Aggregate,
+        as materialized: Materialized<Key, Aggregate>? = nil, named: String? = nil,
+        _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?,
+        onTombstone: (@Sendable (Key, Aggregate) throws -> Aggregate?)? = nil
+    ) -> KTable<Windowed<Key>, Aggregate> {
+        group.aggregate(
+            kind, .folding(from: initial, onTombstone: onTombstone, add), as: materialized,
+            named: named)
+    }
+}
+
+/// A grouped stream that is aggregated in sessions. When sessions merge, the table deletes the old ones.
+///
+/// A tombstone is an event: it is counted, and it extends its session.
+public struct SessionWindowedKStream<Key, Value> {
+    fileprivate let group: KGroupedStream<Key, Value>
+    fileprivate let kind: SessionAggregation<Key>
+
+    /// Counts the records of each session.
+    public func count(as materialized: Materialized<Key, Int64>? = nil, named: String? = nil)
+        -> KTable<Windowed<Key>, Int64>
+    {
+        group.skipNumberOfUnnamedCount(materialized)
+        return group.aggregate(kind, .counting, as: materialized, named: named)
+    }
+
+    /// Combines the values of each session. `combine` also merges sessions.
+    public func reduce(
+        as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
+        _ combine: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
+    ) -> KTable<Windowed<Key>, Value> {
+        group.reduce(kind, as: materialized, named: named, combine)
+    }
+
+    /// Folds the values of each session. For each record, `merge` first folds the adjacent sessions into the initial
+    /// value. Without `onTombstone`, a tombstone leaves the aggregate unchanged.
+    public func aggregate<Aggregate>(
+        from initial: @autoclosure @escaping @Sendable () -> Aggregate,
+        as materialized: Materialized<Key, Aggregate>? = nil, named: String? = nil,
+        _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?,
+        merge: @escaping @Sendable (Key, Aggregate, Aggregate) throws -> Aggregate,
+        onTombstone: (@Sendable (Key, Aggregate) throws -> Aggregate?)? = nil
+    ) -> KTable<Windowed<Key>, Aggregate> {
+        var aggregator = Aggregator.folding(from: initial, onTombstone: onTombstone, add)
+        aggregator.merge = merge
+        return group.aggregate(kind, aggregator, as: materialized, named: named)
+    }
+}
+
+extension KStream {
+    func addAggregation<ResultKey, Aggregate>(
+        _ name: String, _ kind: some AggregationKind<Key, ResultKey>,
+        _ aggregator: Aggregator<Key, Value, Aggregate>, store: StoreSpec<Key, Aggregate>,
+        output: TableOutput
+    ) -> GraphNode {
+        let next = graph.add(name, after: [node]) { topology, node in
+            try topology.addOperator(
+                name, parents: node.parentNames, stores: [kind.definition(store)]
+            ) {
+                [sendsOld = output.sendsOldValues] context in
+                try kind.handler(
+                    aggregator, store: store, context: context, sendsOldValues: sendsOld)
+            }
+        }
+        next.grace = kind.grace
+        next.isOutputVersioned = store.history != nil
+        return next
+    }
+}
+
+extension KTable {
+    /// Creates the table of an aggregation, which always has a store.
+    init<StoreKey>(
+        aggregatedBy kind: some AggregationKind<StoreKey, Key>, store: StoreSpec<StoreKey, Value>,
+        output: TableOutput, graph: LogicalGraph, node: GraphNode, sources: [String]
+    ) {
+        self.init(
+            graph: graph, node: node,
+            serdes: Serdes(store.serdes.key.map(kind.resultSerde), store.serdes.value),
+            sources: sources, storeName: store.settings.name, output: output,
+            view: { kind.view(store) }, provideOldValues: { _ in true })
+    }
+}

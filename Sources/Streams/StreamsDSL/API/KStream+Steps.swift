@@ -1,0 +1,95 @@
+public import StreamsCore
+
+/// A repartition node that several operators may use.
+final class SharedRepartition {
+    private var node: GraphNode?
+
+    /// Takes the numbers of a new node in any case, as Kafka does. Returns the previous node if `isShared`.
+    func node<Key, Value>(
+        for topic: Repartition<Key, Value>, isShared: Bool, in graph: LogicalGraph
+    )
+        -> GraphNode
+    {
+        let new = topic.makeNode(in: graph)
+        if isShared, let node { return node }
+        node = new
+        return new
+    }
+}
+
+// The building blocks of stateless operators. The public operators are inlinable, so that the compiler specializes
+// their closures for the application's types.
+extension KStream {
+    @usableFromInline
+    typealias Step<NewKey, NewValue> =
+        @Sendable (StreamRecord<Key, Value>, ProcessorContext<NewKey, NewValue>) throws -> Void
+
+    /// Adds an operator that changes neither keys nor values.
+    @usableFromInline
+    func preservingStep(_ prefix: String, named: String?, _ body: @escaping Step<Key, Value>)
+        -> KStream
+    {
+        continued(by: addStep(prefix, named: named, body), serdes: serdes)
+    }
+
+    /// Adds an operator that changes values.
+    @usableFromInline
+    func step<NewValue>(_ prefix: String, named: String?, _ body: @escaping Step<Key, NewValue>)
+        -> KStream<Key, NewValue>
+    {
+        continued(
+            by: addStep(prefix, named: named, traits: .changesValue, body),
+            serdes: Serdes(serdes.key))
+    }
+
+    /// Adds an operator that changes keys and values.
+    @usableFromInline
+    func rekeyingStep<NewKey, NewValue>(
+        _ prefix: String, named: String?, _ body: @escaping Step<NewKey, NewValue>
+    ) -> KStream<NewKey, NewValue> {
+        rekeyed(by: addStep(prefix, named: named, traits: .changesKey, body), serdes: Serdes())
+    }
+
+    /// Adds an operator that changes keys.
+    @usableFromInline
+    func keySelectingStep<NewKey>(named: String?, _ body: @escaping Step<NewKey, Value>)
+        -> KStream<NewKey, Value>
+    {
+        let next = addStep("KSTREAM-KEY-SELECT-", named: named, traits: .changesKey, body)
+        return rekeyed(by: next, serdes: Serdes(nil, serdes.value))
+    }
+
+    func addStep<NewKey, NewValue>(
+        _ prefix: String, named: String?, traits: GraphNode.Traits = [],
+        _ body: @escaping Step<NewKey, NewValue>
+    ) -> GraphNode {
+        let name = graph.name(prefix, given: named)
+        return graph.add(name, after: [node], traits: traits) { topology, node in
+            try topology.addOperator(name, parents: node.parentNames) {
+                (context: ProcessorContext<NewKey, NewValue>) in
+                { (record: StreamRecord<Key, Value>) in try body(record, context) }
+            }
+        }
+    }
+
+    func continued<NewValue>(by next: GraphNode, serdes: Serdes<Key, NewValue>) -> KStream<
+        Key, NewValue
+    > {
+        KStream<Key, NewValue>(
+            graph: graph, node: next, serdes: serdes, sources: sources, isRekeyed: isRekeyed)
+    }
+
+    func rekeyed<NewKey, NewValue>(by next: GraphNode, serdes: Serdes<NewKey, NewValue>)
+        -> KStream<NewKey, NewValue>
+    {
+        next.outputType = ObjectIdentifier(StreamRecord<NewKey, NewValue>.self)
+        return KStream<NewKey, NewValue>(
+            graph: graph, node: next, serdes: serdes, sources: sources, isRekeyed: true)
+    }
+
+    func repartitioned(through topic: GraphNode, serdes: Serdes<Key, Value>) -> KStream {
+        graph.attach(topic, to: node)
+        return KStream(
+            graph: graph, node: topic, serdes: serdes, sources: [topic.name], isRekeyed: false)
+    }
+}

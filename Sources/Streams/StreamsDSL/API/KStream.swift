@@ -1,0 +1,253 @@
+public import Serialization
+public import StreamsCore
+public import StreamsState
+
+/// An unbounded sequence of independent records.
+///
+/// A record may have no key, so the closures of stateless operators receive an optional key. A record without a
+/// value is a tombstone, and closures never receive one:
+///
+/// - `filter`, `peek`, `mapValues` and `flatMapValues` pass a tombstone on unchanged.
+/// - `map`, `flatMap`, `selectKey`, `groupBy` and `forEach` drop it.
+///
+/// To handle tombstones yourself, use the same operators on ``withNulls``. A closure that returns nil produces a
+/// null key or a tombstone. An error that a closure throws goes to the application's processing error handler.
+///
+/// `named` replaces the generated name of an operator's processor.
+public struct KStream<Key, Value> {
+    let graph: LogicalGraph
+    let node: GraphNode
+    let serdes: Serdes<Key, Value>
+    /// The sources of the stream's sub-topology.
+    let sources: [String]
+    /// True if the key may have changed, so that a stateful operator must repartition first.
+    let isRekeyed: Bool
+    /// The repartition topic that the unnamed joins of this stream share.
+    let joinRepartition = SharedRepartition()
+
+    /// The stateless operators with closures that also receive tombstones, as in Kafka's API.
+    public var withNulls: NullableStream<Key, Value> { NullableStream(base: self) }
+
+    /// Keeps the records for which `isIncluded` returns true.
+    @inlinable
+    public func filter(
+        named: String? = nil, _ isIncluded: @escaping @Sendable (Key?, Value) throws -> Bool
+    ) -> KStream {
+        withNulls.filter(named: named) { key, value in
+            try value.map { try isIncluded(key, $0) } ?? true
+        }
+    }
+
+    /// Removes the records for which `isExcluded` returns true.
+    @inlinable
+    public func filterNot(
+        named: String? = nil, _ isExcluded: @escaping @Sendable (Key?, Value) throws -> Bool
+    ) -> KStream {
+        filter(named: named) { try !isExcluded($0, $1) }
+    }
+
+    /// Replaces the value of each record. The key stays, so no repartitioning follows.
+    @inlinable
+    public func mapValues<NewValue>(
+        named: String? = nil, _ transform: @escaping @Sendable (Value) throws -> NewValue?
+    ) -> KStream<Key, NewValue> {
+        withNulls.mapValues(named: named) { _, value in try value.flatMap(transform) }
+    }
+
+    /// Replaces each record with one record for each returned value.
+    @inlinable
+    public func flatMapValues<NewValue>(
+        named: String? = nil, _ transform: @escaping @Sendable (Value) throws -> [NewValue]
+    ) -> KStream<Key, NewValue> {
+        step("KSTREAM-FLATMAPVALUES-", named: named) {
+            (record, context: ProcessorContext<Key, NewValue>) in
+            guard let value = record.value else {
+                return try context.forward(record.withValue(nil))
+            }
+            for value in try transform(value) { try context.forward(record.withValue(value)) }
+        }
+    }
+
+    /// Replaces the key and the value of each record. A later aggregation or join repartitions the stream.
+    @inlinable
+    public func map<NewKey, NewValue>(
+        named: String? = nil,
+        _ transform: @escaping @Sendable (Key?, Value) throws -> (NewKey?, NewValue?)
+    ) -> KStream<NewKey, NewValue> {
+        rekeyingStep("KSTREAM-MAP-", named: named) {
+            (record, context: ProcessorContext<NewKey, NewValue>) in
+            guard let old = record.value else { return }
+            let (key, value) = try transform(record.key, old)
+            try context.forward(record.withKey(key).withValue(value))
+        }
+    }
+
+    /// Replaces each record with the returned ones. A later aggregation or join repartitions the stream.
+    @inlinable
+    public func flatMap<NewKey, NewValue>(
+        named: String? = nil,
+        _ transform: @escaping @Sendable (Key?, Value) throws -> [(NewKey, NewValue)]
+    ) -> KStream<NewKey, NewValue> {
+        rekeyingStep("KSTREAM-FLATMAP-", named: named) {
+            (record, context: ProcessorContext<NewKey, NewValue>) in
+            guard let old = record.value else { return }
+            for (key, value) in try transform(record.key, old) {
+                try context.forward(record.withKey(key).withValue(value))
+            }
+        }
+    }
+
+    /// Replaces the key of each record. A later aggregation or join repartitions the stream.
+    @inlinable
+    public func selectKey<NewKey>(
+        named: String? = nil, _ select: @escaping @Sendable (Key?, Value) throws -> NewKey?
+    ) -> KStream<NewKey, Value> {
+        keySelectingStep(named: named) { (record, context: ProcessorContext<NewKey, Value>) in
+            guard let value = record.value else { return }
+            try context.forward(record.withKey(select(record.key, value)))
+        }
+    }
+
+    /// Calls `action` with each record and passes the record on. After a failure, it can see a record again.
+    public func peek(
+        named: String? = nil, _ action: @escaping @Sendable (Key?, Value) throws -> Void
+    )
+        -> KStream
+    {
+        withNulls.peek(named: named) { key, value in if let value { try action(key, value) } }
+    }
+
+    /// Calls `action` with each record. After a failure, it can see a record again.
+    public func forEach(
+        named: String? = nil, _ action: @escaping @Sendable (Key?, Value) throws -> Void
+    ) {
+        withNulls.forEach(named: named) { key, value in if let value { try action(key, value) } }
+    }
+
+    /// Writes a line `[label]: key, value` for each record. The label defaults to the name of the upstream processor.
+    public func print(
+        label: String? = nil, named: String? = nil,
+        to write: @escaping @Sendable (String) throws -> Void = { Swift.print($0) }
+    ) {
+        let label = label ?? node.name
+        _ = addStep("KSTREAM-PRINTER-", named: named) {
+            (record, _: ProcessorContext<Never, Never>) in
+            let (key, value) = (record.key.map { "\($0)" }, record.value.map { "\($0)" })
+            try write("[\(label)]: \(key ?? "null"), \(value ?? "null")")
+        }
+    }
+
+    /// Combines two streams. The records of each input keep their order.
+    public func merge(_ other: KStream, named: String? = nil) -> KStream {
+        let name = graph.name("KSTREAM-MERGE-", given: named)
+        let merged = graph.add(name, after: [node, other.node], traits: .merges) { topology, node in
+            try topology.addPassThrough(
+                name, parents: node.parentNames, of: StreamRecord<Key, Value>.self)
+        }
+        merged.outputType = ObjectIdentifier(StreamRecord<Key, Value>.self)
+        return KStream(
+            graph: graph, node: merged,
+            serdes: other.serdes.overridden(key: serdes.key, value: serdes.value),
+            sources: sources + other.sources, isRekeyed: isRekeyed || other.isRekeyed)
+    }
+
+    // MARK: Processor API
+
+    /// Applies a processor, which each task creates with `make`. A later aggregation or join repartitions the stream.
+    ///
+    /// `stores` are added to the topology and connected. `storeNames` connects stores of other operators.
+    @discardableResult
+    public func process<P: Processor, NewKey, NewValue>(
+        stores: [any AnyStoreDefinition] = [], storeNames: [String] = [], named: String? = nil,
+        _ make: @escaping @Sendable (ProcessorContext<NewKey, NewValue>) throws -> P
+    ) -> KStream<NewKey, NewValue> where P.Key == Key, P.Value == Value {
+        let name = named ?? graph.name("KSTREAM-PROCESSOR-")
+        let next = graph.add(name, after: [node], traits: [.changesKey, .changesValue]) {
+            topology, node in
+            let parents = node.parentNames.map(TopologyNode<Key, Value>.init(named:))
+            try topology.addProcessor(name, parents: parents, stores: stores, make)
+            try topology.connect(processor: name, toStores: storeNames)
+        }
+        return rekeyed(by: next, serdes: Serdes())
+    }
+
+    /// Applies a processor that cannot change keys, so that no repartitioning follows (KIP-820).
+    @discardableResult
+    public func processValues<P: FixedKeyProcessor, NewValue>(
+        stores: [any AnyStoreDefinition] = [], storeNames: [String] = [], named: String? = nil,
+        _ make: @escaping @Sendable (FixedKeyProcessorContext<Key, NewValue>) throws -> P
+    ) -> KStream<Key, NewValue> where P.Key == Key, P.Value == Value {
+        let name = named ?? graph.name("KSTREAM-PROCESSVALUES-")
+        let next = graph.add(name, after: [node], traits: .changesValue) { topology, node in
+            let parents = node.parentNames.map(TopologyNode<Key, Value>.init(named:))
+            try topology.addFixedKeyProcessor(name, parents: parents, stores: stores, make)
+            try topology.connect(processor: name, toStores: storeNames)
+        }
+        return continued(by: next, serdes: Serdes(serdes.key))
+    }
+
+    // MARK: Topics and tables
+
+    /// Writes the stream to a topic, which must exist. Without a partitioner, the hash of the key selects the partition.
+    public func to(
+        _ topic: String, key: Serde<Key>? = nil, value: Serde<Value>? = nil,
+        partitioner: StreamPartitioner<Key, Value>? = nil, named: String? = nil
+    ) {
+        let name = graph.name("KSTREAM-SINK-", given: named)
+        let serdes = serdes.overridden(key: key, value: value)
+        graph.add(name, after: [node]) { topology, node in
+            let (key, value) = try serdes.required(by: "The sink of topic \(topic)")
+            try topology.addSink(
+                name, topic: topic, parents: node.parentNames.map(TopologyNode.init(named:)),
+                key: key, value: value, partitioner: partitioner ?? key.defaultPartitioner())
+        }
+    }
+
+    /// Writes each record to the topic that `topic` returns for it (KIP-303). The topics must exist.
+    public func route(
+        key: Serde<Key>? = nil, value: Serde<Value>? = nil,
+        partitioner: StreamPartitioner<Key, Value>? = nil, named: String? = nil,
+        to topic: @escaping @Sendable (StreamRecord<Key, Value>, InputPosition?) throws -> String
+    ) {
+        let name = graph.name("KSTREAM-SINK-", given: named)
+        let serdes = serdes.overridden(key: key, value: value)
+        graph.add(name, after: [node]) { topology, node in
+            let (key, value) = try serdes.required(by: "Sink \(name)")
+            try topology.addSink(
+                name, parents: node.parentNames.map(TopologyNode.init(named:)), key: key,
+                value: value, partitioner: partitioner ?? key.defaultPartitioner(),
+                topicExtractor: topic)
+        }
+    }
+
+    /// Passes the stream through an internal topic, so that it is partitioned by its current key (KIP-221). If
+    /// `partitions` is nil, the count follows from the upstream topics.
+    public func repartition(
+        named: String? = nil, partitions: Int32? = nil, key: Serde<Key>? = nil,
+        value: Serde<Value>? = nil, partitioner: StreamPartitioner<Key, Value>? = nil
+    ) -> KStream {
+        let topic = Repartition(
+            baseName: named ?? graph.name("KSTREAM-REPARTITION-"),
+            serdes: serdes.overridden(key: key, value: value), partitioner: partitioner,
+            partitions: partitions, isExplicit: true)
+        return repartitioned(through: topic.makeNode(in: graph), serdes: topic.serdes)
+    }
+
+    /// Interprets the stream as the changelog of a table (KIP-523). Records without a key are dropped.
+    public func toTable(as materialized: Materialized<Key, Value>? = nil, named: String? = nil)
+        -> KTable<Key, Value>
+    {
+        let name = graph.name("KSTREAM-TOTABLE-", given: named)
+        let store = graph.store(materialized, inheriting: serdes, prefix: "KSTREAM-TOTABLE-")
+        var input = self
+        if isRekeyed {
+            let topic = Repartition(baseName: name, serdes: store.serdes)
+            input = repartitioned(through: topic.makeNode(in: graph), serdes: store.serdes)
+        }
+        let table = SourceTable(store)
+        let next = graph.add(name, after: [input.node]) { topology, node in
+            try table.write(name, parents: node.parentNames, to: &topology)
+        }
+        return table.handle(graph: graph, node: next, serdes: store.serdes, sources: input.sources)
+    }
+}

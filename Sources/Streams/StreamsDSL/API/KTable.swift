@@ -1,0 +1,190 @@
+import Serialization
+public import StreamsCore
+public import StreamsState
+
+/// A table that changes over time. Each update replaces or deletes the row of one key.
+///
+/// Closures receive only rows that exist, and a closure that returns nil deletes the row. With `as`, a named store
+/// keeps the result. Without one, joins compute the result from the input table for each lookup.
+public struct KTable<Key, Value> {
+    let graph: LogicalGraph
+    let node: GraphNode
+    let serdes: Serdes<Key, Value>
+    /// The sources of the table's sub-topology.
+    let sources: [String]
+    /// The name under which the table's store can be queried, or nil if it has none.
+    public let storeName: String?
+    let output: TableOutput
+    /// Returns the table's view. This materializes the source tables that the view reads.
+    let view: () -> TableView<Key, Value>
+    /// Prepares the upstream operators to supply old values. Returns false if that needs a store and `force` is false.
+    let provideOldValues: (_ force: Bool) -> Bool
+
+    /// Requests old values with each update. Returns false if that needs a store and `force` is false.
+    @discardableResult
+    func enableOldValues(force: Bool = true) -> Bool {
+        if !output.sendsOldValues { output.sendsOldValues = provideOldValues(force) }
+        return output.sendsOldValues
+    }
+
+    /// Keeps the rows for which `isIncluded` returns true. An update that it rejects deletes the row.
+    public func filter(
+        as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
+        _ isIncluded: @escaping @Sendable (Key, Value) throws -> Bool
+    ) -> KTable {
+        let table = derive(
+            "KTABLE-FILTER-", as: materialized, named: named, serdes: serdes,
+            skipsEmptyUpdates: true
+        ) { _ in { key, value in try value.flatMap { try isIncluded(key, $0) ? $0 : nil } } }
+        // Old values let the filter omit the deletion of a row that it never emitted.
+        table.output.sendsOldValues = enableOldValues(force: false)
+        return table
+    }
+
+    /// Removes the rows for which `isExcluded` returns true.
+    public func filterNot(
+        as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
+        _ isExcluded: @escaping @Sendable (Key, Value) throws -> Bool
+    ) -> KTable {
+        filter(as: materialized, named: named) { try !isExcluded($0, $1) }
+    }
+
+    /// Replaces the value of each row.
+    public func mapValues<NewValue>(
+        as materialized: Materialized<Key, NewValue>? = nil, named: String? = nil,
+        _ transform: @escaping @Sendable (Value) throws -> NewValue?
+    ) -> KTable<Key, NewValue> {
+        mapValuesWithKey(as: materialized, named: named) { try transform($1) }
+    }
+
+    /// Replaces the value of each row with a function of its key and value.
+    public func mapValuesWithKey<NewValue>(
+        as materialized: Materialized<Key, NewValue>? = nil, named: String? = nil,
+        _ transform: @escaping @Sendable (Key, Value) throws -> NewValue?
+    ) -> KTable<Key, NewValue> {
+        derive("KTABLE-MAPVALUES-", as: materialized, named: named, serdes: Serdes(serdes.key)) {
+            _ in
+            { key, value in try value.flatMap { try transform(key, $0) } }
+        }
+    }
+
+    /// Replaces values with a function that can use stores. Each task calls `make` to create the function, which
+    /// also receives deletions. Name the store with `as` if the function has side effects. Otherwise it also runs
+    /// for old values and for the lookups of joins.
+    public func transformValues<NewValue>(
+        stores: [any AnyStoreDefinition] = [], as materialized: Materialized<Key, NewValue>? = nil,
+        named: String? = nil,
+        _ make: @escaping @Sendable (ProcessingContext) throws -> (Key, Value?) throws -> NewValue?
+    ) -> KTable<Key, NewValue> {
+        derive(
+            Self.transformPrefix, as: materialized, named: named, serdes: Serdes(serdes.key),
+            stores: stores, make)
+    }
+
+    /// Returns the stream of the table's updates, in which a deletion is a tombstone.
+    public func toStream(named: String? = nil) -> KStream<Key, Value> {
+        let name = graph.name("KTABLE-TOSTREAM-", given: named)
+        let next = graph.add(name, after: [node]) { topology, node in
+            try topology.addOperator(name, parents: node.parentNames) {
+                (context: ProcessorContext<Key, Value>) in
+                { (record: StreamRecord<Key, Change<Value>>) in
+                    try context.forward(record.withValue(record.value?.new))
+                }
+            }
+        }
+        return KStream(graph: graph, node: next, serdes: serdes, sources: sources, isRekeyed: false)
+    }
+
+    private static var transformPrefix: String { "KTABLE-TRANSFORMVALUES-" }
+
+    private func derive<NewValue>(
+        _ prefix: String, as materialized: Materialized<Key, NewValue>?, named: String?,
+        serdes: Serdes<Key, NewValue>, stores: [any AnyStoreDefinition] = [],
+        skipsEmptyUpdates: Bool = false,
+        _ make: @escaping DerivedTable<Key, Value, NewValue>.Factory
+    ) -> KTable<Key, NewValue> {
+        // As in Kafka, settings without a name create no store, but all operators except one take a number for it.
+        if let materialized, materialized.name == nil, prefix != Self.transformPrefix {
+            graph.storeName(prefix)
+        }
+        let store = materialized?.name.map { _ in
+            graph.store(materialized, inheriting: serdes, prefix: prefix)
+        }
+        let name = graph.name(prefix, given: named)
+        let derived = DerivedTable(store: store, make: make)
+        let output = TableOutput()
+        let next = graph.add(name, after: [node]) { [input = node] topology, node in
+            let owned = try store.map { [try $0.tableDefinition()] } ?? []
+            let sendsOld = output.sendsOldValues
+            // A versioned table needs every deletion, because each one is a version.
+            let skipsEmpty = skipsEmptyUpdates && sendsOld && !input.isVersioned
+            try topology.addOperator(name, parents: node.parentNames, stores: owned + stores) {
+                try derived.handler($0, sendsOldValues: sendsOld, skipsEmptyUpdates: skipsEmpty)
+            }
+        }
+        next.isOutputVersioned = materialized.map { $0.history != nil }
+        return KTable<Key, NewValue>(
+            graph: graph, node: next,
+            serdes: serdes.overridden(key: materialized?.keySerde, value: materialized?.valueSerde),
+            sources: sources, storeName: store?.name, output: output,
+            view: {
+                store.map { .store($0.name, history: $0.history) }
+                    ?? derived.view(over: view(), stores: stores.map(\.name))
+            },
+            provideOldValues: { store != nil || enableOldValues(force: $0) })
+    }
+}
+
+/// The settings of a table's processor that operators added later can change.
+final class TableOutput {
+    var sendsOldValues = false
+}
+
+/// A table that is built from a stream of records (Kafka's `KTableSource`). It has a store only if one is needed.
+final class SourceTable<Key, Value> {
+    private(set) var isMaterialized: Bool
+    private let store: StoreSpec<Key, Value>
+    private let output = TableOutput()
+
+    init(_ store: StoreSpec<Key, Value>) {
+        self.store = store
+        isMaterialized = store.settings.name != nil
+    }
+
+    func handle(graph: LogicalGraph, node: GraphNode, serdes: Serdes<Key, Value>, sources: [String])
+        -> KTable<Key, Value>
+    {
+        node.isOutputVersioned = store.history != nil
+        return KTable(
+            graph: graph, node: node, serdes: serdes, sources: sources,
+            storeName: store.settings.name, output: output,
+            view: { [self] in
+                isMaterialized = true
+                return .store(store.name, history: store.history)
+            },
+            provideOldValues: { [self] force in
+                isMaterialized = isMaterialized || force
+                return isMaterialized
+            })
+    }
+
+    func write(_ name: String, parents: [String], to topology: inout Topology) throws {
+        let (store, sendsOld) = (isMaterialized ? store : nil, output.sendsOldValues)
+        let stores = try store.map { [try $0.tableDefinition()] } ?? []
+        try topology.addOperator(name, parents: parents, stores: stores) {
+            (context: ProcessorContext<Key, Change<Value>>) -> RecordHandler<Key, Value> in
+            let table = try store.map {
+                try TableStore($0, context: context, sendsOldValues: sendsOld)
+            }
+            return { record in
+                guard let key = record.key else { return context.dropForMissingKey() }
+                guard let table else {
+                    return try context.forward(record.withValue(Change(new: record.value)))
+                }
+                let change = Change(
+                    new: record.value, old: sendsOld ? try table.get(key)?.value : nil)
+                try table.put(key, change, at: record.timestamp, headers: record.headers)
+            }
+        }
+    }
+}

@@ -1,0 +1,101 @@
+import Serialization
+import StreamsCore
+import StreamsState
+
+/// The names and stores of a stream-stream join (Kafka's `KStreamImplJoin`).
+struct StreamJoinPlan<Key, Left, Right> {
+    /// The names of the two processors and the store of one input.
+    struct Side {
+        let window: String
+        let join: String
+        let store: String
+    }
+
+    let left: Side
+    let right: Side
+    let merge: String
+    let unmatchedStore: String
+    private let window: JoinWindow
+    private let changelog: Changelog
+    private let isInMemory: Bool
+
+    /// Takes five numbers.
+    init(
+        type: JoinType, window: JoinWindow, settings: StreamJoined<Key, Left, Right>,
+        graph: LogicalGraph
+    ) {
+        func side(window: String, generated: String, suffix: String) -> Side {
+            Side(
+                window: window, join: settings.name.map { $0 + suffix } ?? generated,
+                store: (settings.storeName.map { $0 + suffix } ?? generated) + "-store")
+        }
+        let leftWindow = graph.name(
+            "KSTREAM-WINDOWED-", given: settings.name, suffix: "-this-windowed")
+        let rightWindow = graph.name(
+            "KSTREAM-WINDOWED-", given: settings.name, suffix: "-other-windowed")
+        let leftJoin = graph.name(type == .outer ? "KSTREAM-OUTERTHIS-" : "KSTREAM-JOINTHIS-")
+        let rightJoin = graph.name(type == .inner ? "KSTREAM-JOINOTHER-" : "KSTREAM-OUTEROTHER-")
+        left = side(
+            window: leftWindow, generated: leftJoin,
+            suffix: type == .outer ? "-outer-this-join" : "-this-join")
+        right = side(
+            window: rightWindow, generated: rightJoin,
+            suffix: type == .inner ? "-other-join" : "-outer-other-join")
+        merge = graph.name("KSTREAM-MERGE-", given: settings.name, suffix: "-merge")
+        let sharedSuffix = type == .outer ? "-outer-shared-join" : "-left-shared-join"
+        unmatchedStore =
+            (settings.storeName.map { $0 + sharedSuffix }
+                ?? "KSTREAM-OUTERSHARED-\(leftJoin.suffix(10))")
+            + "-store"
+        self.window = window
+        changelog = settings.changelog
+        isInMemory = (settings.storeType ?? graph.options.storeType) == .inMemory
+        graph.require(
+            window.size >= 0 && window.grace >= 0,
+            "The window of \(merge) is not valid. Neither its size nor its grace period may be negative."
+        )
+    }
+
+    func writeWindow<Value>(
+        _ side: Side, _ serdes: Serdes<Key, Value>, parents: [String], to topology: inout Topology
+    ) throws {
+        let (key, value) = try serdes.required(by: "Store \(side.store)")
+        var changelog = changelog
+        if case .enabled(var configs) = changelog {
+            // Every key of the changelog is unique, so compaction would have no effect.
+            configs["cleanup.policy"] = "delete"
+            changelog = .enabled(topicConfigs: configs)
+        }
+        let store = Stores.window(
+            side.store, key: key, value: value, windowSize: .milliseconds(window.size),
+            retention: .milliseconds(window.retention), retainsDuplicates: true
+        ).inMemory(isInMemory).withHeaders().with(changelog)
+        try topology.addOperator(side.window, parents: parents, stores: [store]) {
+            (context: ProcessorContext<Key, Value>) in
+            try StreamStreamJoin<Key, Left, Right, Never>.windowHandler(
+                storeName: store.name, context: context)
+        }
+    }
+
+    func write<Result>(
+        _ join: StreamStreamJoin<Key, Left, Right, Result>, isSelfJoin: Bool,
+        to topology: inout Topology
+    ) throws {
+        if isSelfJoin {
+            return try topology.addOperator(
+                merge, parents: [left.window], reading: [left.store], join.selfJoinHandler)
+        }
+        var shared: [String] = []
+        if join.type != .inner {
+            let store = Stores.keyValue(unmatchedStore, key: .bytes, value: .list(.bytes))
+            try topology.addStore(store.inMemory(isInMemory).with(changelog))
+            shared = [unmatchedStore]
+        }
+        try topology.addOperator(
+            left.join, parents: [left.window], reading: [right.store] + shared, join.leftHandler)
+        try topology.addOperator(
+            right.join, parents: [right.window], reading: [left.store] + shared, join.rightHandler)
+        try topology.addPassThrough(
+            merge, parents: [left.join, right.join], of: StreamRecord<Key, Result>.self)
+    }
+}

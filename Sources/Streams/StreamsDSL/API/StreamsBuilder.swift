@@ -1,0 +1,147 @@
+public import Serialization
+public import StreamsCore
+public import StreamsState
+
+/// The entry point of the DSL. It collects operators and turns them into a `Topology`.
+///
+///     let builder = StreamsBuilder()
+///     builder.stream("lines", key: .string, value: .string)
+///         .flatMapValues { $0.split(separator: " ").map(String.init) }
+///         .groupBy { _, word in word }
+///         .count(as: "counts")
+///         .toStream()
+///         .to("word-counts")
+///     let topology = try builder.build()
+///
+/// A serde that is not passed to an operator is inherited from its input, or else is the `DefaultSerdeProviding`
+/// serde of its type. Operators never throw. ``build()`` reports the first mistake.
+///
+/// The same calls in the same order give the same processor, store and topic names as in Kafka Streams. Generated
+/// names contain a counter, so name all stores and repartition topics of a topology that will change.
+public final class StreamsBuilder {
+    private let graph: LogicalGraph
+
+    public init(_ options: StreamsBuilderOptions = StreamsBuilderOptions()) {
+        graph = LogicalGraph(options: options)
+    }
+
+    /// Reads topics as a stream. An `offsetReset` or a `timestampExtractor` that is nil defaults to the
+    /// application's setting. Streams that read the same topics share the source and the serdes of the first one.
+    public func stream<Key, Value>(
+        _ topics: SourceTopics, key: Serde<Key>? = nil, value: Serde<Value>? = nil,
+        named: String? = nil, offsetReset: SourceOffsetReset? = nil,
+        timestampExtractor: TimestampExtractor<Key, Value>? = nil
+    ) -> KStream<Key, Value> {
+        let name = graph.name("KSTREAM-SOURCE-", given: named)
+        let serdes = Serdes(key, value)
+        let node = graph.add(name, after: [graph.root]) { topology, _ in
+            let (key, value) = try serdes.required(by: "Source \(name)")
+            try topology.addSource(
+                name, topics: topics, key: key, value: value, offsetReset: offsetReset,
+                timestampExtractor: timestampExtractor)
+        }
+        node.role = .source(topics, offsetReset)
+        return KStream(graph: graph, node: node, serdes: serdes, sources: [name], isRekeyed: false)
+    }
+
+    /// Reads a topic as a table. A record replaces the row of its key, and a tombstone deletes it. Records without
+    /// a key are dropped. The table has a store only if it is named or a downstream operator needs it.
+    public func table<Key, Value>(
+        _ topic: String, key: Serde<Key>? = nil, value: Serde<Value>? = nil,
+        as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
+        offsetReset: SourceOffsetReset? = nil,
+        timestampExtractor: TimestampExtractor<Key, Value>? = nil
+    ) -> KTable<Key, Value> {
+        let store = graph.store(materialized, inheriting: Serdes(key, value), prefix: topic + "-")
+        let serdes = store.serdes.overridden(key: key, value: value)
+        let source = graph.name("KSTREAM-SOURCE-", given: named, suffix: "-source")
+        let name = graph.name("KTABLE-SOURCE-", given: named)
+        let table = SourceTable(store)
+        let node = graph.add(name, after: [graph.root]) { topology, _ in
+            let (key, value) = try serdes.required(by: "Source \(source)")
+            try topology.addSource(
+                source, topics: [topic], key: key, value: value, offsetReset: offsetReset,
+                timestampExtractor: timestampExtractor)
+            try table.write(name, parents: [source], to: &topology)
+            if table.isMaterialized, store.options.optimizations.contains(.reuseSourceTopics) {
+                try topology.useSourceTopic(topic, asChangelogOf: store.name)
+            }
+        }
+        return table.handle(graph: graph, node: node, serdes: serdes, sources: [source])
+    }
+
+    /// Reads all partitions of a topic into a table on every instance. A stream can join it on any key.
+    public func globalTable<Key, Value>(
+        _ topic: String, key: Serde<Key>? = nil, value: Serde<Value>? = nil,
+        as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
+        timestampExtractor: TimestampExtractor<Key, Value>? = nil
+    ) -> GlobalKTable<Key, Value> {
+        var store = graph.store(materialized, inheriting: Serdes(key, value), prefix: topic + "-")
+        graph.require(store.history == nil, "The global table \(topic) cannot be versioned.")
+        store.settings.changelog = .disabled
+        let serdes = store.serdes.overridden(key: key, value: value)
+        let names = globalNames(named)
+        graph.add(names.processor, after: [graph.root]) { [store] topology, _ in
+            let (key, value) = try serdes.required(by: "Source \(names.source)")
+            try topology.addGlobalStore(
+                store.tableDefinition(), names: names, topic: topic, key: key, value: value,
+                timestampExtractor: timestampExtractor
+            ) { context in
+                let rows: KeyValueStore<Key, Value> = try context.store(named: store.name)
+                return ClosureProcessor<Key, Value> { record in
+                    guard let key = record.key else { return context.dropForMissingKey() }
+                    try rows.put(key, record.value, timestamp: record.timestamp)
+                }
+            }
+        }
+        return GlobalKTable(storeName: store.name)
+    }
+
+    /// Adds a store that holds all partitions of `topic` on every instance. The processor that `make` returns is
+    /// its only writer. All other processors can read it.
+    public func addGlobalStore<P: Processor>(
+        _ store: any AnyStoreDefinition, topic: String, key: Serde<P.Key>? = nil,
+        value: Serde<P.Value>? = nil, named: String? = nil,
+        _ make: @escaping @Sendable (ProcessorContext<Never, Never>) throws -> P
+    ) {
+        let names = globalNames(named)
+        graph.add(names.processor, after: [graph.root]) { topology, _ in
+            let (key, value) = try Serdes(key, value).required(by: "Source \(names.source)")
+            try topology.addGlobalStore(
+                store, names: names, topic: topic, key: key, value: value, make)
+        }
+    }
+
+    /// Returns the topology. No operator may be added afterwards.
+    ///
+    /// - Throws: The first mistake in the definition, such as a missing serde, a duplicate name or an invalid window.
+    public func build() throws(TopologyError) -> Topology {
+        do {
+            return try graph.build()
+        } catch {
+            throw error as? TopologyError ?? TopologyError(String(describing: error))
+        }
+    }
+
+    private func globalNames(_ named: String?) -> (source: String, processor: String) {
+        (
+            graph.name("KSTREAM-SOURCE-", given: named, suffix: "-source"),
+            graph.name("KTABLE-SOURCE-", given: named)
+        )
+    }
+}
+
+/// A table of which every instance has a complete copy. It is loaded before processing starts.
+public struct GlobalKTable<Key, Value>: Sendable {
+    /// The name of the table's `KeyValueStore`.
+    public let storeName: String
+}
+
+extension LogicalGraph {
+    /// Applies the defaults to the settings of a store. A store without a name takes a number.
+    func store<Key, Value>(
+        _ settings: Materialized<Key, Value>?, inheriting serdes: Serdes<Key, Value>, prefix: String
+    ) -> StoreSpec<Key, Value> {
+        StoreSpec(settings, inheriting: serdes, options: options, generatedName: storeName(prefix))
+    }
+}

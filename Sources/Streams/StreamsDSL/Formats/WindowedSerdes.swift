@@ -1,0 +1,61 @@
+import Model
+public import Serialization
+import StreamsCore
+public import StreamsState
+
+extension Serde {
+    /// Returns the serde of time-windowed keys: the key, then the window's start. `size` restores the window's end.
+    /// A sink partitions such keys by the inner key alone.
+    public static func timeWindowed<Key>(_ inner: Serde<Key>, size: Duration) -> Serde
+    where Value == Windowed<Key> {
+        let size = size.inMilliseconds
+        return windowed(inner, suffix: 8) { bytes, window in
+            bytes.append(int64: window.start)
+        } read: { bytes, index in
+            let start = bytes.int64(at: index)
+            return Window(start: start, end: start.saturatingAdd(size))
+        }
+    }
+
+    /// Returns the serde of session keys: the key, then the session's end, then its start. A sink partitions such
+    /// keys by the inner key alone.
+    public static func sessionWindowed<Key>(_ inner: Serde<Key>) -> Serde
+    where Value == Windowed<Key> {
+        windowed(inner, suffix: 16) { bytes, window in
+            bytes.append(int64: window.end)
+            bytes.append(int64: window.start)
+        } read: { bytes, index in
+            Window(start: bytes.int64(at: index + 8), end: bytes.int64(at: index))
+        }
+    }
+
+    private static func windowed<Key>(
+        _ inner: Serde<Key>, suffix: Int,
+        write: @escaping @Sendable (inout [UInt8], Window) -> Void,
+        read: @escaping @Sendable ([UInt8], Int) -> Window
+    ) -> Serde where Value == Windowed<Key> {
+        var serde = Serde(
+            serialize: { key, context in
+                var bytes = try inner.serialize(key.key, context: context)
+                write(&bytes, key.window)
+                return bytes
+            },
+            deserialize: { bytes, context in
+                let end = bytes.count - suffix
+                guard end >= 0 else { throw SerializationError("The windowed key is too short.") }
+                let key = try inner.deserialize(Array(bytes[..<end]), context: context)
+                return Windowed(key, window: read(bytes, end))
+            })
+        serde.unpartitionedSuffix = suffix
+        return serde
+    }
+
+    /// Returns the partitioner that a sink uses by default for keys of this serde, or nil for the producer's.
+    func defaultPartitioner<RecordValue>() -> StreamPartitioner<Value, RecordValue>? {
+        guard unpartitionedSuffix > 0 else { return nil }
+        return .hashing { topic, key in
+            let context = SerializationContext(topic: topic, isKey: true)
+            return try serialize(key, context: context).dropLast(unpartitionedSuffix)
+        }
+    }
+}

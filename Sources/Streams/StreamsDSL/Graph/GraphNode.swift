@@ -1,0 +1,126 @@
+import StreamsCore
+import StreamsState
+
+/// One operator of the logical graph. The optimizer can rearrange operators before they are written to a topology.
+final class GraphNode {
+    struct Traits: OptionSet {
+        let rawValue: UInt8
+
+        static let changesKey = Traits(rawValue: 1)
+        static let changesValue = Traits(rawValue: 2)
+        static let merges = Traits(rawValue: 4)
+        /// A left or outer join. The repartition topics that precede it keep records without a key.
+        static let acceptsNullKeys = Traits(rawValue: 8)
+    }
+
+    /// The kind of an operator, as far as it matters to the optimizer.
+    enum Role {
+        case processor
+        case source(SourceTopics, SourceOffsetReset?)
+        /// A repartition topic that may be merged with others. `recreate` returns a new node for the same topic.
+        case implicitRepartition(recreate: (LogicalGraph) -> GraphNode)
+        /// A stream-stream join, with the node that writes the store of its right side.
+        case streamJoin(rightWindow: GraphNode)
+    }
+
+    typealias Writer = (inout Topology, GraphNode) throws -> Void
+
+    /// The name of the topology node whose output is the operator's output.
+    let name: String
+    var write: Writer
+    var traits: Traits = []
+    var role = Role.processor
+    /// The type of the operator's output records, if the optimizer needs it.
+    var outputType: ObjectIdentifier?
+    /// The position in the order in which operators are written.
+    var priority = 0
+    /// Whether the operator's table is versioned, or nil if it inherits this from its parents.
+    var isOutputVersioned: Bool?
+    /// For a windowed aggregation, the time in milliseconds between the end of a window and its closing.
+    var grace: Int64?
+    /// True for a stream-stream join that the optimizer has reduced to one store.
+    var isSelfJoin = false
+    private(set) var parents: [GraphNode] = []
+    private(set) var children: [GraphNode] = []
+
+    init(_ name: String, write: @escaping Writer) {
+        self.name = name
+        self.write = write
+    }
+
+    var parentNames: [String] { parents.map(\.name) }
+
+    /// True if out-of-order updates of the operator's table are marked as such (KIP-914).
+    var isVersioned: Bool {
+        isOutputVersioned ?? (!parents.isEmpty && parents.allSatisfy(\.isVersioned))
+    }
+
+    /// The largest grace period of the nearest windowed aggregations, or nil if some input has none.
+    var inheritedGrace: Int64? {
+        if let grace { return grace }
+        let inherited = parents.compactMap(\.inheritedGrace)
+        return inherited.count == parents.count ? inherited.max() : nil
+    }
+
+    func addChild(_ child: GraphNode) {
+        guard !child.isChild(of: self) else { return }
+        children.append(child)
+        child.parents.append(self)
+    }
+
+    func removeChild(_ child: GraphNode) {
+        children.removeAll { $0 === child }
+        child.parents.removeAll { $0 === self }
+    }
+
+    func isChild(of node: GraphNode) -> Bool { parents.contains { $0 === node } }
+
+    /// Returns the first match in a depth-first search that starts with this node and follows `edges`.
+    func first(along edges: (GraphNode) -> [GraphNode], where matches: (GraphNode) -> Bool)
+        -> GraphNode?
+    {
+        var visited: Set<ObjectIdentifier> = []
+        var stack = [self]
+        while let node = stack.popLast() {
+            guard visited.insert(ObjectIdentifier(node)).inserted else { continue }
+            if matches(node) { return node }
+            stack += edges(node).reversed()
+        }
+        return nil
+    }
+
+    /// Removes the node's references, which form cycles.
+    func dismantle() {
+        (parents, children, role) = ([], [], .processor)
+        write = { _, _ in }
+    }
+}
+
+/// The function with which a processor handles one record.
+typealias RecordHandler<Key, Value> = (StreamRecord<Key, Value>) throws -> Void
+
+extension Topology {
+    /// Adds a processor that owns `stores` and reads the existing stores `reading`.
+    mutating func addOperator<Key, Value, NewKey, NewValue>(
+        _ name: String, parents: [String], stores: [any AnyStoreDefinition] = [],
+        reading: [String] = [],
+        _ make:
+            @escaping @Sendable (ProcessorContext<NewKey, NewValue>) throws ->
+            RecordHandler<Key, Value>
+    ) throws {
+        let parents = parents.map { TopologyNode<Key, Value>(named: $0) }
+        try addProcessor(name, parents: parents, stores: stores) {
+            ClosureProcessor<Key, Value>(try make($0))
+        }
+        try connect(processor: name, toStores: reading)
+    }
+
+    /// Adds a processor that forwards every record unchanged.
+    mutating func addPassThrough<Key, Value>(
+        _ name: String, parents: [String], of type: StreamRecord<Key, Value>.Type
+    ) throws {
+        try addOperator(name, parents: parents) { (context: ProcessorContext<Key, Value>) in
+            context.forward(_:)
+        }
+    }
+}

@@ -1,0 +1,109 @@
+import StreamsCore
+
+extension LogicalGraph {
+    /// The repartition nodes that can be replaced by one that directly follows `origin`.
+    private typealias Candidate = (origin: GraphNode, repartitions: [GraphNode])
+
+    /// Rewrites the graph in the same order as Kafka does, because the result determines the internal topics.
+    func optimize() {
+        // Kafka collects the candidates while the graph is built, before any rewrite.
+        let candidates = repartitionCandidates()
+        mergeDuplicateSources()
+        if options.optimizations.contains(.mergeRepartitionTopics) {
+            for candidate in movedToMerges(candidates) { mergeRepartitions(candidate) }
+        }
+        if options.optimizations.contains(.singleStoreSelfJoin) { rewriteSelfJoins() }
+    }
+
+    private func mergeDuplicateSources() {
+        var kept: [(node: GraphNode, topics: SourceTopics, reset: SourceOffsetReset?)] = []
+        for node in root.children {
+            guard case .source(var topics, let reset) = node.role else { continue }
+            if case .names(let names) = topics { topics = .names(Set(names).sorted()) }
+            guard let main = kept.first(where: { $0.topics == topics }) else {
+                kept.append((node, topics, reset))
+                continue
+            }
+            require(
+                main.reset == reset,
+                "\(main.node.name) and \(node.name) read the same topics with different offset reset policies. "
+                    + "Use one policy.")
+            for child in node.children {
+                node.removeChild(child)
+                main.node.addChild(child)
+            }
+            root.removeChild(node)
+            renameCopartitionedSource(node.name, to: main.node.name)
+        }
+    }
+
+    private func repartitionCandidates() -> [Candidate] {
+        var candidates: [Candidate] = []
+        for node in nodes {
+            if node.traits.contains(.changesKey) { candidates.append((node, [])) }
+            guard case .implicitRepartition = node.role else { continue }
+            let origin = node.first(along: \.parents) {
+                !$0.traits.isDisjoint(with: [.changesKey, .changesValue])
+            }
+            if let index = candidates.firstIndex(where: { $0.origin === origin }) {
+                candidates[index].repartitions.append(node)
+            }
+        }
+        return candidates
+    }
+
+    /// Makes a merge the origin of the repartition nodes that follow it, so that they cover all of its inputs.
+    private func movedToMerges(_ candidates: [Candidate]) -> [Candidate] {
+        var moved: [Candidate] = []
+        var replaced: [GraphNode] = []
+        for merge in nodes where merge.traits.contains(.merges) {
+            let upstream = candidates.filter { candidate in
+                candidate.repartitions.allSatisfy { $0.ancestor(childOf: merge) != nil }
+                    && merge.ancestor(childOf: candidate.origin) != nil
+            }
+            moved.append((merge, upstream.flatMap(\.repartitions)))
+            replaced += upstream.map(\.origin)
+        }
+        return candidates.filter { kept in !replaced.contains { $0 === kept.origin } } + moved
+    }
+
+    private func mergeRepartitions(_ candidate: Candidate) {
+        let origin = candidate.origin
+        // A node is no longer a descendant if an earlier merge has replaced it.
+        let repartitions = candidate.repartitions.filter {
+            $0.outputType == origin.outputType && $0.ancestor(childOf: origin) != nil
+        }
+        guard case .implicitRepartition(let recreate) = repartitions.first?.role else { return }
+        let merged = recreate(self)
+        merged.priority = origin.priority
+        for repartition in repartitions {
+            if let branch = repartition.ancestor(childOf: origin) {
+                merged.addChild(branch)
+                origin.removeChild(branch)
+            }
+            let parents = repartition.parents
+            for child in repartition.children {
+                for parent in parents { parent.addChild(child) }
+                repartition.removeChild(child)
+            }
+            for parent in parents { parent.removeChild(repartition) }
+            renameCopartitionedSource(repartition.name, to: merged.name)
+        }
+        origin.addChild(merged)
+    }
+
+    private func rewriteSelfJoins() {
+        for node in nodes where node.parents.count == 1 {
+            guard case .streamJoin(let rightWindow) = node.role else { continue }
+            node.parents[0].removeChild(rightWindow)
+            node.isSelfJoin = true
+        }
+    }
+}
+
+extension GraphNode {
+    /// Returns this node or the first of its ancestors that is a child of `node`.
+    fileprivate func ancestor(childOf node: GraphNode) -> GraphNode? {
+        first(along: \.parents) { $0.isChild(of: node) }
+    }
+}

@@ -1,0 +1,120 @@
+import StreamsCore
+
+/// The operators of one builder, and the counter for their names (Kafka's `InternalStreamsBuilder`).
+///
+/// Names end up in internal topics, so every operator must take the same numbers in the same order as in Kafka.
+final class LogicalGraph {
+    let options: StreamsBuilderOptions
+    let root = GraphNode("root") { _, _ in }
+    /// All operators in the order of their creation, including those that the optimizer has removed.
+    private(set) var nodes: [GraphNode] = []
+    /// The names of the sources that must have the same partition count.
+    private var copartitionGroups: [[String]] = []
+    /// The partition counts that the user chose, by the name of the repartition topic's source.
+    var explicitPartitions: [String: Int32] = [:]
+    private var nextNumber = 0
+    private var nextPriority = 0
+    private var firstError: TopologyError?
+    private var isSealed = false
+
+    init(options: StreamsBuilderOptions) { self.options = options }
+
+    deinit {
+        for node in nodes + [root] { node.dismantle() }
+    }
+
+    // MARK: Names
+
+    /// Takes the next number. Returns `given` with `suffix`, or `prefix` and the number if `given` is nil.
+    @discardableResult
+    func name(_ prefix: String, given: String? = nil, suffix: String = "") -> String {
+        let digits = String(nextNumber)
+        nextNumber += 1
+        guard let given else {
+            return prefix + String(repeating: "0", count: max(10 - digits.count, 0)) + digits
+        }
+        return given + suffix
+    }
+
+    @discardableResult
+    func storeName(_ prefix: String) -> String { name(prefix + "STATE-STORE-") }
+
+    // MARK: Construction
+
+    /// Records a mistake, which `build` throws.
+    func fail(_ message: String) { firstError = firstError ?? TopologyError(message) }
+
+    func require(_ condition: Bool, _ message: @autoclosure () -> String) {
+        if !condition { fail(message()) }
+    }
+
+    /// Returns an operator that has no parents yet.
+    func makeNode(_ name: String, write: @escaping GraphNode.Writer) -> GraphNode {
+        require(!isSealed, "Operator \(name) was added after build(). Use a new builder.")
+        let node = GraphNode(name, write: write)
+        nodes.append(node)
+        return node
+    }
+
+    @discardableResult
+    func add(
+        _ name: String, after parents: [GraphNode], traits: GraphNode.Traits = [],
+        write: @escaping GraphNode.Writer
+    ) -> GraphNode {
+        let node = makeNode(name, write: write)
+        node.traits = traits
+        for parent in parents { attach(node, to: parent) }
+        return node
+    }
+
+    func attach(_ node: GraphNode, to parent: GraphNode) {
+        guard parent === root || nodes.contains(where: { $0 === parent }) else {
+            return fail("The inputs of \(node.name) belong to different builders. Use one builder.")
+        }
+        parent.addChild(node)
+        node.priority = nextPriority
+        nextPriority += 1
+    }
+
+    func copartition(_ sources: [String]) { copartitionGroups.append(sources) }
+
+    func renameCopartitionedSource(_ old: String, to new: String) {
+        copartitionGroups = copartitionGroups.map { $0.map { $0 == old ? new : $0 } }
+    }
+
+    // MARK: Building
+
+    func build() throws -> Topology {
+        if !isSealed, firstError == nil { optimize() }
+        isSealed = true
+        if let firstError { throw firstError }
+        var topology = Topology()
+        topology.processorWrapper = options.processorWrapper
+        var written: Set<ObjectIdentifier> = []
+        var ready = [root]
+        while let index = ready.indices.min(by: { ready[$0].priority < ready[$1].priority }) {
+            let node = ready.remove(at: index)
+            try node.write(&topology, node)
+            written.insert(ObjectIdentifier(node))
+            ready += node.children.filter { child in
+                child.parents.allSatisfy { written.contains(ObjectIdentifier($0)) }
+            }
+        }
+        try addCopartitionGroups(to: &topology)
+        return topology
+    }
+
+    private func addCopartitionGroups(to topology: inout Topology) throws {
+        // A group can name a repartition topic that the optimizer has removed.
+        let sources = Set(topology.sourceNames)
+        for group in copartitionGroups {
+            let members = Set(group).intersection(sources).sorted()
+            guard Set(members.compactMap { explicitPartitions[$0] }).count <= 1 else {
+                throw TopologyError(
+                    "The inputs \(members) of a join have different partition counts. Repartition them equally."
+                )
+            }
+            if members.count > 1 { try topology.copartition(sources: members) }
+        }
+    }
+}

@@ -1,0 +1,109 @@
+import Model
+import Serialization
+import StreamsCore
+import StreamsState
+
+/// The functions of a count, a reduction or an aggregation of a stream.
+struct Aggregator<Key, Value, Aggregate>: Sendable {
+    /// Returns nil for a reduction.
+    var initial: @Sendable () throws -> Aggregate?
+    /// Adds a value. The value is nil for a tombstone, and a result of nil deletes the aggregate.
+    var add: @Sendable (Key, Value?, Aggregate?) throws -> Aggregate?
+    /// Combines the aggregates of two sessions.
+    var merge: @Sendable (Key, Aggregate, Aggregate) throws -> Aggregate = { _, _, later in later }
+
+    static func folding(
+        from initial: @escaping @Sendable () throws -> Aggregate,
+        onTombstone: (@Sendable (Key, Aggregate) throws -> Aggregate?)? = nil,
+        _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
+    ) -> Self {
+        Self(initial: initial) { key, value, aggregate in
+            let aggregate = try aggregate ?? initial()
+            if let value { return try add(key, value, aggregate) }
+            guard let onTombstone else { return aggregate }
+            return try onTombstone(key, aggregate)
+        }
+    }
+}
+
+extension Aggregator where Aggregate == Int64 {
+    static var counting: Self {
+        Self(initial: { 0 }, add: { _, _, count in (count ?? 0) &+ 1 }, merge: { $1 &+ $2 })
+    }
+}
+
+extension Aggregator where Aggregate == Value {
+    static func reducing(_ combine: @escaping @Sendable (Value, Value) throws -> Value) -> Self {
+        Self(
+            initial: { nil },
+            add: { _, value, aggregate in
+                guard let value, let aggregate else { return aggregate ?? value }
+                return try combine(aggregate, value)
+            }, merge: { try combine($1, $2) })
+    }
+}
+
+/// The part of a stream aggregation that depends on its windows: the store, the result key and the processor.
+protocol AggregationKind<Key, ResultKey>: Sendable {
+    associatedtype Key
+    associatedtype ResultKey
+
+    /// The time in milliseconds between the end of a window and its closing, or nil without windows.
+    var grace: Int64? { get }
+    func resultSerde(_ key: Serde<Key>) -> Serde<ResultKey>
+    func definition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
+    func view<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<ResultKey, Aggregate>
+    func handler<Value, Aggregate>(
+        _ aggregator: Aggregator<Key, Value, Aggregate>, store: StoreSpec<Key, Aggregate>,
+        context: ProcessorContext<ResultKey, Change<Aggregate>>, sendsOldValues: Bool
+    ) throws -> RecordHandler<Key, Value>
+}
+
+/// An aggregation without windows (Kafka's `KStreamAggregate` and `KStreamReduce`).
+struct KeyedAggregation<Key>: AggregationKind {
+    var grace: Int64? { nil }
+
+    func resultSerde(_ key: Serde<Key>) -> Serde<Key> { key }
+
+    func definition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
+    {
+        try store.tableDefinition()
+    }
+
+    func view<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<Key, Aggregate> {
+        .store(store.name, history: store.history)
+    }
+
+    func handler<Value, Aggregate>(
+        _ aggregator: Aggregator<Key, Value, Aggregate>, store: StoreSpec<Key, Aggregate>,
+        context: ProcessorContext<Key, Change<Aggregate>>, sendsOldValues: Bool
+    ) throws -> RecordHandler<Key, Value> {
+        let table = try TableStore(store, context: context, sendsOldValues: sendsOldValues)
+        return { record in
+            guard let key = record.key, record.value != nil else {
+                return context.dropForMissingKeyOrValue()
+            }
+            try table.aggregate(key, at: record.timestamp, headers: record.headers) { stored in
+                let old = try stored ?? aggregator.initial()
+                return Change(new: try aggregator.add(key, record.value, old), old: old)
+            }
+        }
+    }
+}
+
+/// The limit on how often an operator searches its store for closed windows.
+struct EmitThrottle {
+    private let interval: Int64
+    private var nextTime: Int64 = 0
+
+    init(_ context: ProcessingContext) {
+        interval = context.options.windowEmitInterval.inMilliseconds
+    }
+
+    /// Returns true at most once per interval of wall-clock time.
+    mutating func permits(at now: Int64) -> Bool {
+        guard now >= nextTime else { return false }
+        nextTime = now.saturatingAdd(interval)
+        return true
+    }
+}

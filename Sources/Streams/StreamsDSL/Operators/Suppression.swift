@@ -1,0 +1,161 @@
+import Serialization
+import StreamsCore
+import StreamsState
+
+/// The entries that a suppression holds in one task, ordered by buffer time and key.
+///
+/// Changes reach the store and its changelog only at a commit, as in Kafka's
+/// `InMemoryTimeOrderedKeyValueChangeBuffer`.
+final class SuppressionState {
+    private(set) var count = 0
+    private(set) var bytes = 0
+    private let store: KeyValueStore<[UInt8], BufferedRecord>
+    /// The changes since the last commit. Nil is a removal.
+    private var changes: [[UInt8]: BufferedRecord?] = [:]
+    private let order = OrderedByteMap<(time: Int64, key: [UInt8])>()
+    /// The earliest buffer time, or `Int64.max` if there is no entry.
+    private(set) var earliestTime = Int64.max
+
+    static func definition(_ name: String, changelog: Changelog) -> any AnyStoreDefinition {
+        Stores.keyValue(name, key: .bytes, value: BufferedRecord.serde).inMemory().withHeaders()
+            .with(changelog)
+    }
+
+    /// Returns the task's instance, which the suppression shares with the joins that read its table.
+    static func open(_ name: String, in context: ProcessingContext) throws -> SuppressionState {
+        try context.shared(name) { try SuppressionState(name, context: context) }
+    }
+
+    private init(_ name: String, context: ProcessingContext) throws {
+        store = try context.store(named: name)
+        try store.all().forEach { index($0.value, for: $0.key) }
+        context.beforeCommit(writeChanges)
+    }
+
+    var firstKey: [UInt8]? { order.first?.value.key }
+
+    func entry(for key: [UInt8]) throws -> BufferedRecord? { try changes[key] ?? store.get(key) }
+
+    /// Adds an entry. An update keeps the buffer time and the prior value of the existing entry.
+    func put(_ entry: BufferedRecord, for key: [UInt8]) throws {
+        var entry = entry
+        if let existing = try self.entry(for: key) {
+            (entry.bufferTime, entry.prior) = (existing.bufferTime, existing.prior)
+            bytes += entry.estimatedSize - existing.estimatedSize
+        } else {
+            index(entry, for: key)
+        }
+        changes[key] = entry
+    }
+
+    func remove(_ entry: BufferedRecord, for key: [UInt8]) {
+        order.remove(Self.orderKey(entry.bufferTime, key))
+        changes[key] = .some(nil)
+        count -= 1
+        bytes -= key.count + entry.estimatedSize
+        earliestTime = order.first?.value.time ?? .max
+    }
+
+    private func index(_ entry: BufferedRecord, for key: [UInt8]) {
+        order.set((entry.bufferTime, key), for: Self.orderKey(entry.bufferTime, key))
+        count += 1
+        bytes += key.count + entry.estimatedSize
+        earliestTime = min(earliestTime, entry.bufferTime)
+    }
+
+    private func writeChanges() throws {
+        let version = [RecordHeader(key: "v", value: [3])]
+        for (key, entry) in changes.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
+            try store.put(key, entry, headers: version)
+        }
+        changes.removeAll()
+    }
+
+    private static func orderKey(_ time: Int64, _ key: [UInt8]) -> [UInt8] {
+        var bytes: [UInt8] = []
+        bytes.append(int64: time ^ .min)
+        return bytes + key
+    }
+}
+
+/// The settings of a suppression (KIP-328).
+struct Suppression<Key, Value>: Sendable {
+    let storeName: String
+    let buffer: SuppressionBuffer
+    /// The milliseconds of stream time for which an entry is held.
+    let delay: Int64
+    /// For final results, the end of a key's window. The delay then starts at that time, and tombstones are dropped.
+    let windowEnd: (@Sendable (Key) -> Int64)?
+    let serdes: Serdes<Key, Value>
+
+    /// Returns a view that hides the updates that are still buffered.
+    func view(over parent: TableView<Key, Value>) -> TableView<Key, Value> {
+        TableView(stores: [storeName] + parent.stores) { context in
+            let state = try SuppressionState.open(storeName, in: context)
+            let (keys, values) = try codecs(in: context)
+            let lookup = try parent.open(context)
+            return { key, _ in
+                guard let entry = try state.entry(for: keys.encode(key)) else {
+                    return try lookup(key, .max)
+                }
+                return try entry.prior.map { Timestamped(try values.decode($0), timestamp: -1) }
+            }
+        }
+    }
+
+    func handler(_ context: ProcessorContext<Key, Change<Value>>) throws
+        -> RecordHandler<Key, Change<Value>>
+    {
+        let state = try SuppressionState.open(storeName, in: context)
+        let (keys, values) = try codecs(in: context)
+        var streamTime: Int64 = -1
+        func emit(while isDue: () -> Bool) throws {
+            while isDue(), let key = state.firstKey, let entry = try state.entry(for: key) {
+                defer { state.remove(entry, for: key) }
+                if entry.new == nil, windowEnd != nil { continue }
+                let headers = entry.context.headers
+                let change = Change(
+                    new: try entry.new.map { try values.decode($0, headers: headers) },
+                    old: try entry.old.map { try values.decode($0, headers: headers) })
+                let record = StreamRecord(
+                    key: try keys.decode(key, headers: headers), value: change,
+                    timestamp: entry.context.timestamp, headers: headers)
+                try context.withRecordContext(entry.context) { try context.forward(record) }
+            }
+        }
+        func advance(to time: Int64) throws {
+            streamTime = max(streamTime, time)
+            try emit { state.earliestTime <= streamTime.saturatingSubtract(delay) }
+        }
+        func isFull() -> Bool { state.count > buffer.maxRecords || state.bytes > buffer.maxBytes }
+        context.onQuietInput(advance)
+        return { record in
+            guard let key = record.key else { return context.dropForMissingKey() }
+            let old = try record.value?.old.map { try values.encode($0, headers: record.headers) }
+            let entry = BufferedRecord(
+                context: context.recordContext, prior: old, old: old,
+                new: try record.value?.new.map { try values.encode($0, headers: record.headers) },
+                bufferTime: windowEnd?(key) ?? record.timestamp)
+            try state.put(entry, for: keys.encode(key, headers: record.headers))
+            try advance(to: record.timestamp)
+            guard isFull() else { return }
+            guard buffer.whenFull == .emitEarly else {
+                throw ProcessorError(
+                    "The suppression buffer is full, with \(state.count) records and \(state.bytes) bytes. "
+                        + "Increase its limits.")
+            }
+            try emit(while: isFull)
+        }
+    }
+
+    private func codecs(in context: ProcessingContext) throws -> (
+        TopicSerde<Key>, TopicSerde<Value>
+    ) {
+        let (key, value) = try serdes.required(by: "Store \(storeName)")
+        let topic = storeName + "-changelog"
+        return (
+            TopicSerde(key, topic: topic, isKey: true, in: context),
+            TopicSerde(value, topic: topic, isKey: false, in: context)
+        )
+    }
+}

@@ -1,0 +1,111 @@
+import Model
+import Serialization
+import StreamsCore
+import StreamsState
+
+/// The serdes of an operator's output, as far as they are known.
+struct Serdes<Key, Value>: Sendable {
+    let key: Serde<Key>?
+    let value: Serde<Value>?
+
+    /// A serde that is nil becomes the default of its type, if there is one.
+    init(_ key: Serde<Key>? = nil, _ value: Serde<Value>? = nil) {
+        self.key = key ?? Self.defaultSerde()
+        self.value = value ?? Self.defaultSerde()
+    }
+
+    func overridden(key: Serde<Key>?, value: Serde<Value>?) -> Self {
+        Self(key ?? self.key, value ?? self.value)
+    }
+
+    func required(by user: String) throws(TopologyError) -> (key: Serde<Key>, value: Serde<Value>) {
+        (try key.required(by: user), try value.required(by: user))
+    }
+
+    private static func defaultSerde<T>() -> Serde<T>? {
+        func serde<Provider: DefaultSerdeProviding>(of type: Provider.Type) -> Serde<T>? {
+            type.serde as? Serde<T>
+        }
+        guard let type = T.self as? any DefaultSerdeProviding.Type else { return nil }
+        return serde(of: type)
+    }
+}
+
+extension Optional {
+    func required<T>(by user: String) throws(TopologyError) -> Serde<T> where Wrapped == Serde<T> {
+        guard let self else {
+            throw TopologyError(
+                "\(user) has no serde for \(T.self). Pass one to the operator, or conform the type to "
+                    + "DefaultSerdeProviding.")
+        }
+        return self
+    }
+}
+
+/// The settings of a store after the defaults were applied (Kafka's `MaterializedInternal`).
+struct StoreSpec<Key, Value>: Sendable {
+    let name: String
+    let serdes: Serdes<Key, Value>
+    var settings: Materialized<Key, Value>
+    let options: StreamsBuilderOptions
+
+    /// `generatedName` is evaluated only if `settings` has no name.
+    init(
+        _ settings: Materialized<Key, Value>?, inheriting serdes: Serdes<Key, Value>,
+        options: StreamsBuilderOptions, generatedName: @autoclosure () -> String
+    ) {
+        self.settings = settings ?? Materialized()
+        self.serdes = serdes.overridden(key: settings?.keySerde, value: settings?.valueSerde)
+        self.options = options
+        name = settings?.name ?? generatedName()
+    }
+
+    /// The history retention in milliseconds, or nil if the store is not versioned.
+    var history: Int64? { settings.history?.inMilliseconds }
+
+    var isInMemory: Bool { (settings.storeType ?? options.storeType) == .inMemory }
+
+    /// As in Kafka, the header format applies only to persistent stores.
+    var storesHeaders: Bool { options.storesHeaders && !isInMemory }
+
+    /// Returns the definition of a key-value or versioned store.
+    func tableDefinition() throws -> any AnyStoreDefinition {
+        let (key, value) = try serdes.required(by: "Store \(name)")
+        guard let history = settings.history else {
+            return configured(Stores.keyValue(name, key: key, value: value))
+        }
+        guard settings.name != nil else {
+            throw TopologyError("The versioned store \(name) has no name. Give it one.")
+        }
+        return configured(Stores.versioned(name, key: key, value: value, historyRetention: history))
+            .withHeaders(false)
+    }
+
+    /// Returns the retention period of a window or session store that needs at least `minimum` milliseconds.
+    func retention(atLeast minimum: Int64) throws -> Duration {
+        guard settings.history == nil else {
+            throw TopologyError("Store \(name) is windowed, so it cannot be versioned.")
+        }
+        let retention = settings.retention ?? .milliseconds(minimum)
+        guard retention.inMilliseconds >= minimum else {
+            throw TopologyError(
+                "The retention period of store \(name) is shorter than its windows and their grace period. "
+                    + "Use at least \(minimum) ms.")
+        }
+        return retention
+    }
+
+    func configured<Store>(_ definition: StoreDefinition<Store>) -> StoreDefinition<Store> {
+        definition.inMemory(isInMemory).withCaching(settings.isCached).withHeaders(storesHeaders)
+            .with(settings.changelog)
+    }
+}
+
+extension StoreDefinition {
+    func with(_ changelog: Changelog) -> Self {
+        switch changelog {
+        case .enabled(let configs): withLogging(topicConfigs: configs)
+        case .disabled: withoutLogging()
+        }
+    }
+}

@@ -1,0 +1,48 @@
+public import StreamsCore
+
+/// The settings that affect the structure of a topology (Kafka's `TopologyConfig`).
+public struct StreamsBuilderOptions: Sendable {
+    /// The type of the stores whose operators do not choose one (`dsl.store.suppliers.class`, KIP-954).
+    public var storeType: StoreType
+    /// True if the persistent stores of tables and aggregations keep headers (`dsl.store.format=HEADERS`, KIP-1285).
+    public var storesHeaders: Bool
+    /// The rewrites of the topology (`topology.optimization`). They change the set of internal topics.
+    public var optimizations: TopologyOptimizations
+    /// The decorator of every processor (`processor.wrapper.class`, KIP-1112).
+    public var processorWrapper: (any ProcessorWrapper)?
+
+    public init(
+        storeType: StoreType = .persistent, storesHeaders: Bool = false,
+        optimizations: TopologyOptimizations = [], processorWrapper: (any ProcessorWrapper)? = nil
+    ) {
+        self.storeType = storeType
+        self.storesHeaders = storesHeaders
+        self.optimizations = optimizations
+        self.processorWrapper = processorWrapper
+    }
+}
+
+/// The place where a store keeps its entries.
+public enum StoreType: Hashable, Sendable {
+    /// The state directory.
+    case persistent
+    /// Memory. The store is restored from its changelog at every start.
+    case inMemory
+}
+
+/// A set of topology rewrites (KIP-295, KIP-862).
+public struct TopologyOptimizations: OptionSet, Sendable {
+    public let rawValue: UInt8
+
+    public init(rawValue: UInt8) { self.rawValue = rawValue }
+
+    /// Restores a source table from its input topic instead of a changelog (`reuse.ktable.source.topics`).
+    public static let reuseSourceTopics = Self(rawValue: 1)
+    /// Uses one repartition topic for all operators that follow one key change (`merge.repartition.topics`).
+    public static let mergeRepartitionTopics = Self(rawValue: 2)
+    /// Uses one store when a stream is joined with itself (`single.store.self.join`).
+    public static let singleStoreSelfJoin = Self(rawValue: 4)
+    public static let all: Self = [
+        .reuseSourceTopics, .mergeRepartitionTopics, .singleStoreSelfJoin,
+    ]
+}
