@@ -1,0 +1,341 @@
+import Serialization
+import StreamsCore
+import StreamsDSL
+import StreamsState
+
+/// The translation of a case's operators into DSL calls.
+struct CaseInterpreter {
+    typealias Operator = DifferentialCase.Operator
+    typealias Stream = KStream<String, String>
+    typealias Table = KTable<String, String>
+    typealias WindowedTable = KTable<Windowed<String>, String>
+
+    struct UnknownOperator: Error { let name: String }
+
+    private let builder: StreamsBuilder
+    private var results: [Any] = []
+    private var position: Int { results.count }
+
+    static func topology(of test: DifferentialCase) throws -> Topology {
+        let options = StreamsBuilderOptions(
+            storeType: test.inMemory ? .inMemory : .persistent, storesHeaders: test.headers,
+            optimizations: test.optimize ? .all : [])
+        var interpreter = CaseInterpreter(builder: StreamsBuilder(options))
+        for op in test.operators { interpreter.results.append(try interpreter.apply(op)) }
+        let used = Set(test.operators.flatMap(\.in))
+        for (index, result) in interpreter.results.enumerated() where !used.contains(index) {
+            (result as? Stream)?.to("out\(index)")
+            (result as? Table)?.toStream().to("out\(index)")
+            (result as? WindowedTable)?.toStream().to("out\(index)")
+        }
+        return try interpreter.builder.build()
+    }
+
+    private func input<T>(_ op: Operator, _ index: Int) throws -> T {
+        guard let input = results[op.in[index]] as? T else { throw UnknownOperator(name: op.op) }
+        return input
+    }
+
+    private func apply(_ op: Operator) throws -> Any {
+        let topic = op.topic ?? ""
+        switch op.op {
+        case "stream":
+            let topics: SourceTopics = op.pattern == true ? .pattern(topic + "x?") : [topic]
+            return builder.stream(topics, key: .string, value: .string, named: op.name)
+        case "table": return builder.table(topic, as: op.materialized(), named: op.name) as Table
+        case "globalTable":
+            return builder.globalTable(
+                topic, key: .string, value: .string, as: op.materialized(), named: op.name)
+        case "windowedToStream":
+            let table: WindowedTable = try input(op, 0)
+            return table.toStream(named: op.name).withNulls.selectKey { key, _ in
+                newKey(key.map { "\($0.key)\($0.window.start)\($0.window.end)" })
+            }
+        case "suppressFinal":
+            return try (input(op, 0) as WindowedTable).suppressUntilWindowCloses(named: op.name)
+        case "windowedJoin":
+            let table: WindowedTable = try input(op, 0)
+            return join(op, table.filter { keeps(nil, $1) }, table)
+        default:
+            if let stream = results[op.in[0]] as? Stream { return try apply(op, to: stream) }
+            return try apply(op, to: input(op, 0) as Table)
+        }
+    }
+
+    private func apply(_ op: Operator, to stream: Stream) throws -> Any {
+        let (name, all) = (op.name, stream.withNulls)
+        @Sendable func pairs(_ key: String?, _ value: String?) -> [(String, String)] {
+            [("a", concat(value, "f", key)), ("b", concat(value, "g", key))]
+        }
+        switch (op.op, op.nulls ?? false) {
+        case ("filter", true): return all.filter(named: name) { keeps($0, $1) }
+        case ("filter", false): return stream.filter(named: name) { keeps($0, $1) }
+        case ("filterNot", _): return stream.filterNot(named: name) { keeps($0, $1) }
+        case ("map", _): return all.map(named: name) { (newKey($1), newValue($1)) } as Stream
+        case ("selectKey", _): return all.selectKey(named: name) { newKey($1) } as Stream
+        case ("mapValues", true): return all.mapValues(named: name) { newValue($1) } as Stream
+        case ("mapValues", false): return stream.mapValues(named: name) { newValue($0) } as Stream
+        case ("flatMap", true):
+            return all.flatMap(named: name) { pairs($0, $1).map { ($0, $1) } } as Stream
+        case ("flatMap", false): return stream.flatMap(named: name, pairs)
+        case ("flatMapValues", true): return all.flatMapValues(named: name) { copies($1) } as Stream
+        case ("flatMapValues", false): return stream.flatMapValues(named: name) { copies($0) }
+        case ("peek", _): return stream.peek(named: name) { _, _ in }
+        case ("forEach", _): return stream.forEach(named: name) { _, _ in }
+        case ("print", _): return stream.print(named: name) { _ in }
+        case ("route", _):
+            return stream.route(named: name) { record, _ in "route\(checksum(record.value) % 2)" }
+        case ("merge", _): return stream.merge(try input(op, 1), named: name)
+        case ("split", _): return split(op, stream)
+        case ("repartition", _):
+            return stream.repartition(named: name, partitions: name == nil ? nil : 1)
+        case ("process", _), ("processValues", _): return process(op, stream)
+        case ("toTable", _): return stream.toTable(as: op.materialized(), named: name)
+        case ("aggregate", _), ("windowAggregate", _): return aggregate(op, op.group(stream))
+        case ("cogroup", _), ("windowCogroup", _): return try cogroup(op, stream)
+        default: return try join(op, stream)
+        }
+    }
+
+    private func split(_ op: Operator, _ stream: Stream) -> Stream {
+        let split = stream.split(named: op.name)
+        let first =
+            op.nulls == true
+            ? split.branchWithNulls { !keeps($0, $1) } : split.branch { !keeps($0, $1) }
+        _ = split.branch(named: "second") { checksum($1) % 4 == 0 }
+        let rest = split.defaultBranch()
+        first.to("first\(position)")
+        return rest
+    }
+
+    private func process(_ op: Operator, _ stream: Stream) -> Stream {
+        let store = Stores.keyValue("p\(position)", key: .string, value: .string).inMemory()
+        guard op.op == "process" else {
+            return stream.processValues(stores: [store], named: op.name) {
+                PreviousValue(context: $0, values: try $0.store(store))
+            }
+        }
+        return stream.process(stores: [store], named: op.name) {
+            (context: ProcessorContext<String, String>) in
+            let values = try context.store(store)
+            return ClosureProcessor<String, String> { record in
+                try context.forward(
+                    StreamRecord(
+                        key: newKey(record.value), value: values.exchange(record.key, record.value),
+                        timestamp: record.timestamp + 1, headers: record.headers))
+            }
+        }
+    }
+
+    private func counted<Key>(_ counts: KTable<Key, Int64>) -> KTable<Key, String> {
+        counts.mapValues(as: Materialized()) { String($0) }
+    }
+
+    private func aggregate(_ op: Operator, _ group: KGroupedStream<String, String>) -> Any {
+        if op.twice == true { group.count().toStream().to("twice\(position)") }
+        let (name, store): (_, Materialized<String, String>?) = (op.name, op.materialized())
+        let add: @Sendable (String, String, String) -> String? = { added($1, to: $2) }
+        let tombstone: @Sendable (String, String) -> String? = { concat($1, "+", nil) }
+        let reduce: @Sendable (String, String) -> String = { concat($0, "r", $1) }
+        guard let windows = op.windows else {
+            if op.function == "count" {
+                return counted(group.count(as: op.materialized(), named: name))
+            }
+            if op.function == "reduce" { return group.reduce(as: store, named: name, reduce) }
+            return group.aggregate(from: "i", as: store, named: name, add)
+        }
+        let emit: EmitStrategy = windows.onClose ? .onWindowClose : .onUpdate
+        guard let time = windows.time else {
+            let sessions = group.sessions(by: windows.sessions, emit: emit)
+            if op.function == "count" {
+                return counted(sessions.count(as: op.materialized(), named: name))
+            }
+            if op.function == "reduce" { return sessions.reduce(as: store, named: name, reduce) }
+            return sessions.aggregate(
+                from: "i", as: store, named: name, add, merge: { concat($1, "|", $2) },
+                onTombstone: tombstone)
+        }
+        let windowed = group.windowed(by: time, emit: emit)
+        if op.function == "count" {
+            return counted(windowed.count(as: op.materialized(), named: name))
+        }
+        if op.function == "reduce" { return windowed.reduce(as: store, named: name, reduce) }
+        return windowed.aggregate(from: "i", as: store, named: name, add, onTombstone: tombstone)
+    }
+
+    private func cogroup(_ op: Operator, _ stream: Stream) throws -> Any {
+        let (first, second) = (
+            op.group(stream, suffix: "a"), op.group(try input(op, 1), suffix: "b")
+        )
+        let both = first.cogroup(from: "i") { added($1, to: $2) }.cogroup(second) {
+            concat($2, "*", $1)
+        }
+        guard let windows = op.windows else {
+            return both.aggregate(as: op.materialized(), named: op.name)
+        }
+        if let time = windows.time {
+            return both.aggregateWindows(time, as: op.materialized(), named: op.name)
+        }
+        return both.aggregateSessions(windows.sessions, as: op.materialized(), named: op.name) {
+            concat($1, "|", $2)
+        }
+    }
+
+    private func join(_ op: Operator, _ stream: Stream) throws -> Stream {
+        let joiner: @Sendable (String?, String?, String?) -> String? = { joined($1, $2) }
+        let grace = op.grace.map { Duration.milliseconds($0) }
+        switch (op.op, op.type) {
+        case ("globalJoin", let type):
+            let table: GlobalKTable<String, String> = try input(op, 1)
+            if type == "inner" {
+                return stream.join(global: table, on: { newKey($1) }, named: op.name, joiner)
+            }
+            return stream.leftJoin(global: table, on: { newKey($1) }, named: op.name, joiner)
+        case ("streamTableJoin", "inner"):
+            return stream.join(
+                table: try input(op, 1) as Table, grace: grace, named: op.name, joiner)
+        case ("streamTableJoin", _):
+            return stream.leftJoin(
+                table: try input(op, 1) as Table, grace: grace, named: op.name, joiner)
+        case ("streamJoin", let type):
+            let other: Stream = try input(op, 1)
+            let window = JoinWindow(
+                before: .milliseconds(op.before ?? 0), after: .milliseconds(op.after ?? 0),
+                grace: grace ?? .zero)
+            let settings = StreamJoined<String, String, String>(
+                name: op.name, storeName: op.store?.name,
+                changelog: op.store?.logged == false ? .disabled : .enabled())
+            if type == "inner" {
+                return stream.join(stream: other, window: window, with: settings, joiner)
+            }
+            if type == "left" {
+                return stream.leftJoin(stream: other, window: window, with: settings, joiner)
+            }
+            return stream.outerJoin(stream: other, window: window, with: settings, joiner)
+        default: throw UnknownOperator(name: op.op)
+        }
+    }
+
+    private func apply(_ op: Operator, to table: Table) throws -> Any {
+        let (name, store): (_, Materialized<String, String>?) = (op.name, op.materialized())
+        switch op.op {
+        case "toStream": return table.toStream(named: name)
+        case "tableFilter": return table.filter(as: store, named: name) { keeps($0, $1) }
+        case "tableMapValues": return table.mapValues(as: store, named: name) { newValue($0) }
+        case "transformValues":
+            return table.transformValues(as: store, named: name) { _ in
+                { key, value in value.map { concat($0, "t", key) } }
+            }
+        case "suppress":
+            let buffer = SuppressionBuffer(
+                maxRecords: op.maxRecords ?? .max, maxBytes: op.maxBytes ?? .max,
+                whenFull: .emitEarly)
+            return table.suppress(for: .milliseconds(op.delay ?? 0), buffer: buffer, named: name)
+        case "tableAggregate": return aggregate(op, table)
+        case "tableJoin": return join(op, table, try input(op, 1))
+        case "foreignJoin":
+            let (other, settings) = (
+                try input(op, 1) as Table, TableJoined<String, String>(name: name)
+            )
+            if op.type == "inner" {
+                return table.join(foreign: other, on: { newKey($1) }, with: settings, as: store) {
+                    joined($1, $2)
+                }
+            }
+            return table.leftJoin(foreign: other, on: { newKey($1) }, with: settings, as: store) {
+                joined($1, $2)
+            }
+        default: throw UnknownOperator(name: op.op)
+        }
+    }
+
+    private func aggregate(_ op: Operator, _ table: Table) -> Table {
+        let group: KGroupedTable<String, String> = table.groupBy(named: op.group) {
+            (op.rekey == true ? newKey($1) : "all", newValue($1))
+        }
+        if op.twice == true { group.count().toStream().to("twice\(position)") }
+        if op.function == "count" {
+            return counted(group.count(as: op.materialized(), named: op.name))
+        }
+        if op.function == "reduce" {
+            return group.reduce(
+                as: op.materialized(), named: op.name, add: { concat($0, "r", $1) },
+                subtract: { concat($0, "-", $1) })
+        }
+        return group.aggregate(
+            from: "i", as: op.materialized(), named: op.name, add: { added($1, to: $2) },
+            subtract: { concat($2, "-", $1) })
+    }
+
+    private func join<Key>(
+        _ op: Operator, _ left: KTable<Key, String>, _ right: KTable<Key, String>
+    )
+        -> KTable<Key, String>
+    {
+        let store: Materialized<Key, String>? = op.materialized()
+        if op.type == "inner" {
+            return left.join(right, as: store, named: op.name) { joined($1, $2) }
+        }
+        if op.type == "left" {
+            return left.leftJoin(right, as: store, named: op.name) { joined($1, $2) }
+        }
+        return left.outerJoin(right, as: store, named: op.name) { joined($1, $2) }
+    }
+}
+
+/// A processor that prefixes each value with the previous one of its key.
+private struct PreviousValue: FixedKeyProcessor {
+    let context: FixedKeyProcessorContext<String, String>
+    let values: KeyValueStore<String, String>
+
+    func process(_ record: FixedKeyRecord<String, String>) throws {
+        try context.forward(record.withValue(values.exchange(record.key, record.value)))
+    }
+}
+
+extension KeyValueStore<String, String> {
+    fileprivate func exchange(_ key: String?, _ value: String?) throws -> String {
+        let previous = try get(key ?? "~")
+        try put(key ?? "~", value)
+        return concat(previous, "p", value)
+    }
+}
+
+extension DifferentialCase.Operator {
+    fileprivate func materialized<Key, Value>() -> Materialized<Key, Value>? {
+        store.map { store in
+            Materialized(
+                store.name, storeType: store.persistent == true ? .persistent : nil,
+                isCached: store.cached ?? true,
+                changelog: store.logged == false ? .disabled : .enabled(),
+                retention: store.retention.map { .milliseconds($0) },
+                history: store.history.map { .milliseconds($0) })
+        }
+    }
+
+    fileprivate func group(_ stream: KStream<String, String>, suffix: String = "")
+        -> KGroupedStream<String, String>
+    {
+        let name = group.map { $0 + suffix }
+        guard rekey == true else { return stream.groupByKey(named: name) }
+        return stream.withNulls.groupBy(named: name) { newKey($1) }
+    }
+}
+
+extension DifferentialCase.Windows {
+    fileprivate var sessions: SessionWindows {
+        .inactivity(.milliseconds(size), grace: .milliseconds(grace))
+    }
+
+    /// Nil for sessions.
+    fileprivate var time: TimeWindows? {
+        let (length, grace) = (Duration.milliseconds(size), Duration.milliseconds(grace))
+        return switch kind {
+        case "tumbling": .tumbling(length, grace: grace)
+        case "hopping": .hopping(length, advance: .milliseconds(advance), grace: grace)
+        case "sliding": .sliding(length, grace: grace)
+        case "unlimited": .unlimited(from: Int64(size))
+        default: nil
+        }
+    }
+}
