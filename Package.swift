@@ -1,6 +1,6 @@
 // swift-tools-version: 6.3
 // The module graph, by layer from the bottom up. docs/ARCHITECTURE.md explains the layers, and Tests/ArchitectureTests
-// enforces them.
+// enforces them. The file is one table and cannot be split, so the length limit for files does not apply to it.
 
 import PackageDescription
 
@@ -536,23 +536,28 @@ let targets = [
 let libraryNames = ["MartletClient", "MartletStreams", "MartletStreamsTesting"]
 let products: [Product] = libraryNames.map { .library(name: $0, targets: [$0]) }
 
-/// Renames the Swift modules that the libraries depend on, such as `Model` to `_MartletModel`, because module names
-/// must be unique in a program. Compiler aliases let the sources import them by their short names (decision 0099).
+/// Renames the internal Swift modules, such as `Model` to `_MartletModel`, because module names must be unique in a
+/// program. Compiler aliases let the sources import them by their short names (decision 0099).
 func prefixingInternalModules(of targets: [Target]) -> [Target] {
     func name(of dependency: Target.Dependency) -> String? {
         if case .byNameItem(let name, _) = dependency { name } else { nil }
     }
-    // Each target is declared after its dependencies, so one pass in reverse finds all of them.
-    var reachable = Set(libraryNames)
-    for target in targets.reversed() where reachable.contains(target.name) {
-        reachable.formUnion(target.dependencies.compactMap(name))
-    }
     let swiftTargets = targets.filter { $0.swiftSettings != nil }
-    let renamed = reachable.intersection(swiftTargets.map(\.name)).subtracting(libraryNames)
-    let aliases = renamed.sorted().flatMap { ["-module-alias", "\($0)=_Martlet\($0)"] }
+    let renamed = Set(swiftTargets.filter { $0.type == .regular }.map(\.name)).subtracting(
+        libraryNames)
+    let direct = Dictionary(
+        uniqueKeysWithValues: targets.map { ($0.name, $0.dependencies.compactMap(name)) })
     for target in swiftTargets {
+        // A target gets only the aliases that it needs, so that adding a module does not recompile the others.
+        var reachable: Set<String> = []
+        var pending = [target.name]
+        while let next = pending.popLast() {
+            if reachable.insert(next).inserted { pending += direct[next] ?? [] }
+        }
+        let aliases = reachable.intersection(renamed).sorted()
+        target.swiftSettings?.append(
+            .unsafeFlags(aliases.flatMap { ["-module-alias", "\($0)=_Martlet\($0)"] }))
         if renamed.contains(target.name) { target.name = "_Martlet" + target.name }
-        target.swiftSettings?.append(.unsafeFlags(aliases))
         target.dependencies = target.dependencies.map { dependency in
             guard let name = name(of: dependency), renamed.contains(name) else { return dependency }
             return .byName(name: "_Martlet" + name)
