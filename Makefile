@@ -115,6 +115,7 @@ unit: debug-build ## run the Swift tests and the codec check; FILTER=regex selec
 tested-binary: packages
 	@$(SWIFT_BUILD) --product martlet
 	@$(SWIFT_BUILD) --product ClientScenarios
+	@$(SWIFT_BUILD) --product StreamsScenarios
 
 integration: tested-binary python java ## test real processes: kill -9, invalid input, the commands in the docs; TESTS=names
 	Tests/Integration/run $(TESTED) $(TESTS)
@@ -190,6 +191,7 @@ interop: ## test with the Apache Kafka 4.x distribution in KAFKA_HOME: swaps, mi
 	@KAFKA_HOME='$(KAFKA_HOME)' python3 Tests/Interop/distribution.py >/dev/null
 	@$(MAKE) --no-print-directory $(if $(BINARY),,tested-binary) python
 	@$(SWIFT_BUILD) --product ClientScenarios
+	@$(SWIFT_BUILD) --product StreamsScenarios
 	KAFKA_HOME='$(KAFKA_HOME)' Tests/Interop/run $(or $(BINARY),$(TESTED)) $(TESTS)
 
 # The other version is extracted from git into its own tree below .build, and is built once per commit.

@@ -210,8 +210,17 @@ let streams: [Target] = [
         "StreamsDSL", in: "Streams",
         uses: ["Model", "Serialization", "StreamsState", "StreamsCore"], optimize: .speed),
     module(
+        "StreamsRuntime", in: "Streams",
+        uses: [
+            "Bytes", "Model", "Ports", "Serialization", "Wire", "WireMessages", "Records", "Client",
+            "StreamsState", "StreamsCore",
+        ], optimize: .speed),
+    module(
         "MartletStreams", in: "Streams",
-        uses: ["Serialization", "StreamsState", "StreamsCore", "StreamsDSL"]),
+        uses: [
+            "Model", "Ports", "TextFormats", "Serialization", "Platform", "Client", "ClientSetup",
+            "MartletClient", "StreamsState", "StreamsCore", "StreamsDSL", "StreamsRuntime",
+        ]),
     module(
         "MartletStreamsTesting", in: "Streams",
         uses: ["Model", "Serialization", "StreamsState", "StreamsCore"]),
@@ -485,6 +494,9 @@ let projectTests: [Target] = [
     .executableTarget(
         name: "ClientBench", dependencies: ["MartletClient"], path: "Tests/Libraries/ClientBench",
         swiftSettings: settings(.speed)),
+    .executableTarget(
+        name: "StreamsScenarios", dependencies: ["Bytes", "Platform", "MartletStreams"],
+        path: "Tests/Streams/StreamsScenarios", swiftSettings: settings()),
     .testTarget(
         name: "ArchitectureTests",
         dependencies: [

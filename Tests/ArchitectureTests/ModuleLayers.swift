@@ -88,9 +88,13 @@ enum ModuleLayers {
         // The server, the client and the log storage use `Ports` instead, so that the simulator can run them.
         "Platform": ModuleSet(
             layers: [.tools, .executables],
-            modules: ["Networking", "HTTPClient", "IdentityProviders", "ClientSetup"]),
-        "Networking": ModuleSet(layers: [.tools], modules: ["HTTPClient", "ClientSetup", "martlet"]),
-        "HTTPClient": ModuleSet(layers: [.tools], modules: ["IdentityProviders", "ClientSetup", "martlet"]),
+            modules: [
+                "Networking", "HTTPClient", "IdentityProviders", "ClientSetup", "MartletStreams",
+            ]),
+        "Networking": ModuleSet(
+            layers: [.tools], modules: ["HTTPClient", "ClientSetup", "martlet"]),
+        "HTTPClient": ModuleSet(
+            layers: [.tools], modules: ["IdentityProviders", "ClientSetup", "martlet"]),
         "IdentityProviders": ModuleSet(layers: [.tools], modules: ["ClientSetup", "martlet"]),
 
         "CCRC": ModuleSet(modules: ["Bytes"]),
@@ -110,7 +114,7 @@ enum ModuleLayers {
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "Client", "ToolIO",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient",
-            "IdentityProviders", "MartletClient",
+            "IdentityProviders", "MartletClient", "StreamsRuntime", "MartletStreams",
         ]),
         "Glibc": ModuleSet(modules: ["Bytes", "Platform", "Networking", "wire-generator"]),
         // The generator and its plugin run only at build time.
@@ -128,7 +132,7 @@ enum ModuleLayers {
     /// The modules that must not use Swift concurrency, because they run on event loops or perform no I/O.
     static let synchronousModules = ModuleSet(
         layers: [.core, .formats, .stateMachines, .io, .server],
-        modules: ["ClientCore", "StreamsState", "StreamsCore", "StreamsDSL"])
+        modules: ["ClientCore", "StreamsState", "StreamsCore", "StreamsRuntime", "StreamsDSL"])
 
     /// The modules that may use `unsafe`.
     static let unsafeModules: Set<String> = [

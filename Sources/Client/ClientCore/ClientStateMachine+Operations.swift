@@ -79,6 +79,15 @@ extension ClientStateMachine {
         consumer?.position(of: partition)
     }
 
+    /// Returns the end of the readable records according to the last fetch response, or nil if it is not known yet.
+    package func endOffset(of partition: TopicPartition) -> Offset? {
+        guard let index = consumer?.index(of: partition), let cursor = consumer?.cursors[index]
+        else { return nil }
+        let isCommitted = consumer?.configuration.isolationLevel == .readCommitted
+        let end = isCommitted ? cursor.lastStableOffset : cursor.highWatermark
+        return end == .none ? nil : end
+    }
+
     /// Removes and returns about `limit` bytes of fetched data. Throws a partition's error once the records that
     /// precede it have been returned. A persistent error is thrown again after each retry.
     public mutating func take(atMost limit: Int = .max) throws(ClientError) -> [FetchedChunk] {

@@ -2,19 +2,24 @@ internal import Model
 internal import TextFormats
 
 /// One client property, with the parsers for the types of its value.
-struct ClientProperty {
-    let key: String
-    let value: String
+package struct ClientProperty {
+    package let key: String
+    package let value: String
 
     /// The maximum length in bytes of a string in a request that has no flexible version.
     private static let identifierBytesMax = Int(Int16.max)
 
+    package init(key: String, value: String) {
+        self.key = key
+        self.value = value
+    }
+
     /// Returns the error for a value that does not meet `requirement`.
-    func invalid(_ requirement: String) -> ClientSetupError {
+    package func invalid(_ requirement: String) -> ClientSetupError {
         ClientSetupError("\(key)=\(value): \(requirement)")
     }
 
-    func flag() throws(ClientSetupError) -> Bool {
+    package func flag() throws(ClientSetupError) -> Bool {
         switch value.lowercased() {
         case "true": return true
         case "false": return false
@@ -22,7 +27,9 @@ struct ClientProperty {
         }
     }
 
-    func number(in range: ClosedRange<Int> = 0...Int(Int32.max)) throws(ClientSetupError) -> Int {
+    package func number(in range: ClosedRange<Int> = 0...Int(Int32.max)) throws(ClientSetupError)
+        -> Int
+    {
         guard let number = Int(value), range.contains(number) else {
             throw invalid("must be a number from \(range.lowerBound) to \(range.upperBound)")
         }
@@ -30,7 +37,7 @@ struct ClientProperty {
     }
 
     /// Parses a timeout of any length. The result is limited to 35 years, so that arithmetic on it cannot overflow.
-    func timeout() throws(ClientSetupError) -> Duration {
+    package func timeout() throws(ClientSetupError) -> Duration {
         guard let number = Int64(value), number >= 0 else {
             throw invalid("must be a number of milliseconds")
         }

@@ -150,6 +150,11 @@ extension ClientDriver {
         core.position(of: partition)
     }
 
+    /// Returns the end of the readable records according to the last fetch response, or nil if it is not known yet.
+    package func endOffset(of partition: TopicPartition) -> Offset? {
+        core.endOffset(of: partition)
+    }
+
     /// Removes and returns about `limit` bytes of fetched data.
     public func take(atMost limit: Int = .max) throws(ClientError) -> [FetchedChunk] {
         scheduleAdvance()

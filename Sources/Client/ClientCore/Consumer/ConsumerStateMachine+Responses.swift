@@ -151,6 +151,7 @@ extension ConsumerStateMachine {
         failures.removeAll { $0.partition == cursors[index].partition }
         cursors[index].notBefore = .zero
         cursors[index].highWatermark = Offset(result.highWatermark)
+        cursors[index].lastStableOffset = Offset(result.lastStableOffset)
         cursors[index].logStartOffset = Offset(result.logStartOffset)
         if result.divergingEpoch.endOffset >= 0 {
             handleTruncation(index, to: Offset(result.divergingEpoch.endOffset), now: now)

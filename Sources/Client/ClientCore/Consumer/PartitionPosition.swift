@@ -51,6 +51,7 @@ struct PartitionPosition: Sendable {
     /// The number of bytes fetched but not yet returned to the application.
     var bufferedBytes = 0
     var highWatermark = Offset.none
+    var lastStableOffset = Offset.none
     var logStartOffset = Offset.none
     /// The preferred read replica and the time at which the preference expires (KIP-392).
     var preferredReplica: (node: BrokerID, until: Instant)?

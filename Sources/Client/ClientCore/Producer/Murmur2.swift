@@ -1,8 +1,8 @@
-internal import Bytes
+package import Bytes
 
 /// The 32-bit MurmurHash2 with the seed that Kafka's producers use, so that all clients map a key to the same
 /// partition.
-enum Murmur2 {
+package enum Murmur2 {
     private static let seed: UInt32 = 0x9747_b28c
     private static let multiplier: UInt32 = 0x5bd1_e995
 
@@ -29,7 +29,7 @@ enum Murmur2 {
     }
 
     /// Returns the partition for `key` in a topic with `count` partitions.
-    static func partition(of key: SharedBytes, among count: Int) -> Int32 {
+    package static func partition(of key: SharedBytes, among count: Int) -> Int32 {
         precondition(count > 0, "the partition count must be positive")
         return Int32(Int(hash(key) & 0x7fff_ffff) % count)
     }

@@ -1,18 +1,18 @@
-internal import Client
+package import Client
 internal import ClientSetup
 internal import Model
 internal import SASL
-internal import TextFormats
+package import TextFormats
 
 /// A validated `KafkaConfiguration`. Typed fields become properties first, so both forms share the tools' parsers.
-struct ResolvedConfiguration: Sendable {
-    private let properties: Properties
+package struct ResolvedConfiguration: Sendable {
+    package let properties: Properties
     let shutdownTimeout: Duration
     let onWarning: @Sendable (String) -> Void
-    private(set) var client: ClientConfiguration
-    private(set) var warnings: [String] = []
+    package private(set) var client: ClientConfiguration
+    package private(set) var warnings: [String] = []
 
-    init(_ configuration: KafkaConfiguration) throws(KafkaError) {
+    package init(_ configuration: KafkaConfiguration) throws(KafkaError) {
         properties = configuration.mergedProperties
         shutdownTimeout = max(configuration.shutdownTimeout, .zero)
         onWarning = configuration.onWarning

@@ -62,6 +62,12 @@ public struct InputPosition: Hashable, Sendable, CustomStringConvertible {
     public let partition: Int32
     public let offset: Int64
 
+    public init(topic: String, partition: Int32, offset: Int64) {
+        self.topic = topic
+        self.partition = partition
+        self.offset = offset
+    }
+
     public var description: String { "topic \(topic), partition \(partition), offset \(offset)" }
 }
 

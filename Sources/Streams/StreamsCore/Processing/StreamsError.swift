@@ -25,6 +25,17 @@ public struct StreamsError: Error, CustomStringConvertible {
     public let input: InputPosition?
     public let cause: any Error
 
+    package init(
+        kind: Kind, taskID: StreamTaskID, processor: String?, input: InputPosition?,
+        cause: any Error
+    ) {
+        self.kind = kind
+        self.taskID = taskID
+        self.processor = processor
+        self.input = input
+        self.cause = cause
+    }
+
     public var description: String {
         let (action, remedy) =
             switch kind {

@@ -119,6 +119,12 @@ package final class StreamTask {
         group.queues[input].lag = lag.map { max($0, 0) }
     }
 
+    /// Returns true if the input has no buffered records.
+    package func isEmpty(input: Int) -> Bool { group.queues[input].count == 0 }
+
+    /// Returns the offset of the input's next record to process, or nil if it is unknown.
+    package func nextOffset(ofInput input: Int) -> Int64? { group.queues[input].nextOffset }
+
     /// Returns true if fetching for the input must pause, because its buffer is full.
     package func isFull(input: Int) -> Bool {
         group.queues[input].count > context.options.bufferedRecordsPerPartition

@@ -66,7 +66,7 @@ package struct Subtopology: Sendable {
     package let stores: [StoreDescriptor]
 
     let nodes: [NodeDefinition]
-    let definitions: [String: ErasedStoreDefinition]
+    package let definitions: [String: ErasedStoreDefinition]
     let wrapper: (any ProcessorWrapper)?
 
     /// All input topics that are known by name.

@@ -11,7 +11,7 @@ public enum Stores {
     public static func keyValue<Key, Value>(_ name: String, key: Serde<Key>, value: Serde<Value>)
         -> StoreDefinition<KeyValueStore<Key, Value>>
     {
-        StoreDefinition(name, .keyValue) {
+        StoreDefinition(name, .keyValue, keySerde: key) {
             KeyValueStore($0, StoreCodec(key, value, store: $0.store))
         }
     }
@@ -26,7 +26,7 @@ public enum Stores {
         let size = windowSize.inMilliseconds
         let kind = StoreConfiguration.Kind.window(
             size: size, retention: retention.inMilliseconds, retainsDuplicates: retainsDuplicates)
-        return StoreDefinition(name, kind) {
+        return StoreDefinition(name, kind, keySerde: key) {
             WindowStore(
                 $0, StoreCodec(key, value, store: $0.store), size: size,
                 retainsDuplicates: retainsDuplicates)
@@ -37,7 +37,7 @@ public enum Stores {
     public static func session<Key, Value>(
         _ name: String, key: Serde<Key>, value: Serde<Value>, retention: Duration
     ) -> StoreDefinition<SessionStore<Key, Value>> {
-        StoreDefinition(name, .session(retention: retention.inMilliseconds)) {
+        StoreDefinition(name, .session(retention: retention.inMilliseconds), keySerde: key) {
             SessionStore($0, StoreCodec(key, value, store: $0.store))
         }
     }
@@ -46,7 +46,9 @@ public enum Stores {
     public static func versioned<Key, Value>(
         _ name: String, key: Serde<Key>, value: Serde<Value>, historyRetention: Duration
     ) -> StoreDefinition<VersionedStore<Key, Value>> {
-        StoreDefinition(name, .versioned(historyRetention: historyRetention.inMilliseconds)) {
+        StoreDefinition(
+            name, .versioned(historyRetention: historyRetention.inMilliseconds), keySerde: key
+        ) {
             VersionedStore($0, StoreCodec(key, value, store: $0.store))
         }
     }
@@ -56,13 +58,16 @@ public enum Stores {
 /// look up the store.
 public struct StoreDefinition<Store>: AnyStoreDefinition {
     package var configuration: StoreConfiguration
+    /// The `Serde` of the store's keys.
+    fileprivate let keySerde: any Sendable
     package let open: @Sendable (StoreAccess) -> Store
 
     init(
-        _ name: String, _ kind: StoreConfiguration.Kind,
+        _ name: String, _ kind: StoreConfiguration.Kind, keySerde: any Sendable,
         open: @escaping @Sendable (StoreAccess) -> Store
     ) {
         configuration = StoreConfiguration(name: name, kind: kind)
+        self.keySerde = keySerde
         self.open = open
     }
 
@@ -117,6 +122,11 @@ public struct ErasedStoreDefinition: Sendable {
     package let configuration: StoreConfiguration
     package let storeType: ObjectIdentifier
     fileprivate let definition: any Sendable
+
+    /// Returns the serde of the store's keys, or nil if the definition has another type.
+    package func keySerde<Store, Key>(of type: Store.Type) -> Serde<Key>? {
+        (definition as? StoreDefinition<Store>)?.keySerde as? Serde<Key>
+    }
 
     /// Returns the typed store, or nil if the definition has another type.
     package func open<Store>(_ access: StoreAccess, as type: Store.Type) -> Store? {

@@ -1,0 +1,204 @@
+internal import StreamsCore
+public import StreamsRuntime
+public import StreamsState
+
+/// A kind of store that interactive queries can read.
+public protocol QueryableStore: SendableMetatype {
+    associatedtype Key
+}
+
+extension KeyValueStore: QueryableStore {}
+extension WindowStore: QueryableStore {}
+extension SessionStore: QueryableStore {}
+extension VersionedStore: QueryableStore {}
+
+extension StreamsApplication {
+    /// Returns the handle for querying a store (KIP-67, KIP-796).
+    ///
+    /// ```swift
+    /// let counts = try application.store(named: "counts", as: KeyValueStore<String, Int64>.self)
+    /// let count = try await counts.get("kafka").value
+    /// ```
+    ///
+    /// - Throws: `QueryError` of the kind `unknownStore`.
+    public func store<Store>(
+        named name: String, as type: Store.Type, options: QueryOptions = QueryOptions()
+    )
+        throws -> StoreQuery<Store>
+    {
+        let subtopology = try plan.subtopology(ofStore: name, as: type)
+        return StoreQuery(application: self, name: name, subtopology: subtopology, options: options)
+    }
+
+    /// Returns the handle for querying the store of a definition.
+    public func store<Store>(
+        _ definition: StoreDefinition<Store>, options: QueryOptions = QueryOptions()
+    )
+        throws -> StoreQuery<Store>
+    {
+        try store(named: definition.name, as: Store.self, options: options)
+    }
+
+    /// The partitions of all instances that have an `application.server`, according to the last heartbeat.
+    public var hosts: [HostAssignment] { status.current.hosts }
+}
+
+/// The handle for reading the local partitions of one store. It stays valid across rebalances.
+///
+/// A query runs on the thread of its task, between two records. Under exactly-once, it sees only committed state.
+/// All methods throw `QueryError`, `StateStoreError` or the error of a serde.
+public struct StoreQuery<Store: QueryableStore>: Sendable {
+    let application: StreamsApplication
+    let name: String
+    let subtopology: Subtopology
+    public var options: QueryOptions
+    /// The function from a key and a partition count to the key's partition. Set it if the producer of the store's
+    /// input does not use the default partitioner.
+    public var partitioner: (@Sendable (Store.Key, _ partitionCount: Int32) -> Int32)?
+
+    private var isGlobal: Bool { subtopology.id < 0 }
+
+    /// Returns the partition of a key, and the instances that have it. A global store has the partition -1 everywhere.
+    public func locate(_ key: Store.Key) throws -> KeyLocation {
+        if isGlobal {
+            return KeyLocation(partition: -1, activeHost: application.localHost, standbyHosts: [])
+        }
+        return try application.status.current.locate(
+            key, inStore: name, of: subtopology, as: Store.self,
+            partition: partitioner.map { choose in { choose(key, $0) } })
+    }
+
+    /// Runs `body` with one partition of the store. The store is read-only, and processing waits until `body` returns.
+    public func read<Value>(partition: Int32, _ body: @escaping @Sendable (Store) throws -> Value)
+        async throws
+        -> QueryResult<Value>
+    {
+        let task = isGlobal ? nil : StreamTaskID(subtopology: subtopology.id, partition: partition)
+        return try await application.onControlLoop { control, done in
+            guard let instance = control.instance else {
+                throw QueryError(.notRunning, "The application has not started.")
+            }
+            instance.query(name, task: task, options: options, read: body, then: done)
+        }
+    }
+
+    /// Runs `body` with the partition of `key`.
+    public func read<Value>(
+        partitionOf key: Store.Key, _ body: @escaping @Sendable (Store) throws -> Value
+    )
+        async throws -> QueryResult<Value>
+    {
+        try await read(partition: locate(key).partition, body)
+    }
+
+    /// Runs `body` with each local partition, in order. Standby partitions are omitted unless stale reads are allowed.
+    public func readAll<Value>(_ body: @escaping @Sendable (Store) throws -> Value) async throws
+        -> [QueryResult<Value>]
+    {
+        if isGlobal { return [try await read(partition: -1, body)] }
+        let status = application.status.current
+        guard status.metrics.state == .running || status.metrics.state == .rebalancing else {
+            throw QueryError(.notRunning, "The application is \(status.metrics.state).")
+        }
+        var results: [QueryResult<Value>] = []
+        for task in status.localTasks(of: subtopology) {
+            try Task.checkCancellation()
+            do {
+                results.append(try await read(partition: task.partition, body))
+            } catch let error as QueryError
+                where error.kind == .notPresent || error.kind == .standby
+            {
+                continue
+            }
+        }
+        return results
+    }
+}
+
+// MARK: - Queries by key and range
+
+extension StoreQuery {
+    /// Returns the value of a key.
+    public func get<Key: Sendable, Value: Sendable>(_ key: Key) async throws -> QueryResult<Value?>
+    where Store == KeyValueStore<Key, Value> {
+        try await read(partitionOf: key) { try $0.get(key) }
+    }
+
+    /// Returns at most `limit` entries per local partition, from `lower` through `upper`. A bound that is nil is open.
+    public func range<Key: Sendable, Value: Sendable>(
+        from lower: Key? = nil, through upper: Key? = nil, reversed: Bool = false,
+        limit: Int = 10_000
+    ) async throws -> [QueryResult<[StoreEntry<Key, Value>]>]
+    where Store == KeyValueStore<Key, Value> {
+        try await readAll {
+            try $0.range(from: lower, through: upper, reversed: reversed).collect(limit: limit)
+        }
+    }
+
+    /// Returns at most `limit` windows of a key that start within `starts`, in milliseconds since the Unix epoch.
+    public func fetch<Key: Sendable, Value: Sendable>(
+        _ key: Key, starts: ClosedRange<Int64> = 0...Int64.max, limit: Int = 10_000
+    ) async throws -> QueryResult<[StoreEntry<Windowed<Key>, Value>]>
+    where Store == WindowStore<Key, Value> {
+        try await read(partitionOf: key) {
+            try $0.fetch(key, from: starts.lowerBound, through: starts.upperBound).collect(
+                limit: limit)
+        }
+    }
+
+    /// Returns at most `limit` windows per local partition, for a range of keys and start times.
+    public func fetchAll<Key: Sendable, Value: Sendable>(
+        fromKey lower: Key? = nil, throughKey upper: Key? = nil,
+        starts: ClosedRange<Int64> = 0...Int64.max,
+        limit: Int = 10_000
+    ) async throws -> [QueryResult<[StoreEntry<Windowed<Key>, Value>]>]
+    where Store == WindowStore<Key, Value> {
+        try await readAll {
+            try $0.fetchAll(
+                fromKey: lower, throughKey: upper, from: starts.lowerBound,
+                through: starts.upperBound
+            )
+            .collect(limit: limit)
+        }
+    }
+
+    /// Returns at most `limit` sessions of a key that end at or after `earliestEnd` and start by `latestStart`.
+    public func findSessions<Key: Sendable, Value: Sendable>(
+        _ key: Key, earliestEnd: Int64 = 0, latestStart: Int64 = .max, limit: Int = 10_000
+    ) async throws -> QueryResult<[StoreEntry<Windowed<Key>, Value>]>
+    where Store == SessionStore<Key, Value> {
+        try await read(partitionOf: key) {
+            try $0.findSessions(key, earliestEnd: earliestEnd, latestStart: latestStart).collect(
+                limit: limit)
+        }
+    }
+
+    /// Returns at most `limit` sessions per local partition, for a range of keys and end times.
+    public func findAllSessions<Key: Sendable, Value: Sendable>(
+        fromKey lower: Key? = nil, throughKey upper: Key? = nil,
+        ends: ClosedRange<Int64> = 0...Int64.max,
+        limit: Int = 10_000
+    ) async throws -> [QueryResult<[StoreEntry<Windowed<Key>, Value>]>]
+    where Store == SessionStore<Key, Value> {
+        try await readAll {
+            try $0.findAllSessions(fromKey: lower, throughKey: upper, ends: ends).collect(
+                limit: limit)
+        }
+    }
+
+    /// Returns the version of a key that was valid at `timestamp`, by default the latest one (KIP-960).
+    public func get<Key: Sendable, Value: Sendable>(_ key: Key, asOf timestamp: Int64 = .max)
+        async throws
+        -> QueryResult<VersionedRecord<Value>?> where Store == VersionedStore<Key, Value>
+    {
+        try await read(partitionOf: key) { try $0.get(key, asOf: timestamp) }
+    }
+
+    /// Returns at most `limit` versions of a key that were valid during `times` (KIP-968).
+    public func versions<Key: Sendable, Value: Sendable>(
+        of key: Key, during times: ClosedRange<Int64> = 0...Int64.max, limit: Int = 10_000
+    ) async throws -> QueryResult<[VersionedRecord<Value>]>
+    where Store == VersionedStore<Key, Value> {
+        try await read(partitionOf: key) { try $0.versions(of: key, during: times, limit: limit) }
+    }
+}

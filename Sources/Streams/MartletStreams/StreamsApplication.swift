@@ -1,0 +1,197 @@
+internal import Client
+internal import ClientSetup
+internal import Platform
+internal import Ports
+public import StreamsCore
+public import StreamsRuntime
+internal import StreamsState
+private import Synchronization
+
+/// One instance of a stream processing application (Kafka's `KafkaStreams`).
+///
+/// ```swift
+/// let application = try StreamsApplication(topology, configuration: configuration)
+/// try application.shutDownOnSignals()
+/// try await application.run()
+/// ```
+///
+/// Instances with the same application ID share the topology's tasks. Processors run on the application's own threads
+/// and may block. Any task or thread can call the methods of this class.
+public final class StreamsApplication: Sendable {
+    /// The state that is confined to the control loop.
+    final class Control {
+        var instance: StreamsInstance?
+        var isPaused = false
+        /// The options of a shutdown that was requested before `run`.
+        var earlyClose: CloseOptions?
+    }
+
+    let plan: TopologyPlan
+    let status: InstanceStatus
+    let control: LoopBound<Control>
+    private let settings: InstanceSettings
+    private let environment: InstanceEnvironment
+    /// The control loop's thread, which stops when it is released.
+    private let controlThread: ClientThread
+
+    /// Validates the topology and the configuration. The application does not connect before ``run()``.
+    ///
+    /// - Throws: `TopologyError`, or `ApplicationError` of the kind `invalidConfiguration`.
+    public init(_ topology: Topology, configuration: StreamsConfiguration) throws {
+        do {
+            settings = try configuration.resolve()
+        } catch {
+            throw ApplicationError(.invalidConfiguration, "\(error)")
+        }
+        plan = try TopologyPlan(topology, applicationID: settings.processing.applicationID)
+        status = InstanceStatus(applicationID: settings.processing.applicationID)
+        let warn: @Sendable (String) -> Void = { configuration.log(.warning, $0) }
+        controlThread = try ClientThread(name: "streams-control", warn: warn)
+        control = LoopBound(Control(), on: controlThread.runtime.loop)
+        let threads = ProcessingThreads()
+        environment = InstanceEnvironment(
+            control: controlThread.runtime,
+            processingLoop: { try threads.runtime(at: $0, warn: warn) },
+            fileSystem: LinuxFileSystem(), backends: nil, hostName: HostProcess.hostName)
+    }
+
+    /// Runs the application until ``shutDown(_:)`` is called, the calling task is cancelled or an error stops it.
+    ///
+    /// A cancellation is a graceful shutdown: the application commits, leaves its group and returns normally. An
+    /// application runs only once.
+    ///
+    /// - Throws: `StreamsError` if a record caused the failure, and otherwise `ApplicationError`.
+    public func run() async throws {
+        try await withTaskCancellationHandler {
+            try await onControlLoop { [self] control, done in
+                guard control.instance == nil else {
+                    throw ApplicationError(
+                        .invalidState, "The application has already run. Create another one.")
+                }
+                let instance = StreamsInstance(
+                    plan: plan, settings: settings, environment: environment, status: status
+                ) {
+                    done($0.map(Result.failure) ?? .success(()))
+                }
+                control.instance = instance
+                instance.setPaused(control.isPaused)
+                if let options = control.earlyClose {
+                    instance.close(options)
+                } else {
+                    instance.start()
+                }
+            }
+        } onCancel: {
+            shutDown()
+        }
+    }
+
+    /// Starts a graceful shutdown, after which ``run()`` returns.
+    public func shutDown(_ options: CloseOptions = CloseOptions()) {
+        control.post { control in
+            if let instance = control.instance {
+                instance.close(options)
+            } else {
+                control.earlyClose = options
+            }
+        }
+    }
+
+    /// Calls ``shutDown(_:)`` when the process receives SIGTERM or SIGINT. It replaces the process's handlers of these
+    /// signals, so call it at most once, and only if no service framework handles them.
+    public func shutDownOnSignals(_ options: CloseOptions = CloseOptions()) throws {
+        try Signals.watch([.terminate, .interrupt]) { [weak self] _ in self?.shutDown(options) }
+    }
+
+    var localHost: HostInfo? { settings.runtime.applicationServer }
+
+    /// The current life cycle state. `RuntimeOptions.onEvent` reports its changes.
+    public var state: ApplicationState { status.current.metrics.state }
+
+    /// The latest metrics, including the lag of each local task. Reading them never waits for a processing thread.
+    public var metrics: StreamsMetrics { status.metrics(backends: environment.backends) }
+
+    /// Suspends processing and punctuation (KIP-834). Commits, restoration and queries continue.
+    public func pause() { setPaused(true) }
+
+    /// Continues after ``pause()``.
+    public func resume() { setPaused(false) }
+
+    private func setPaused(_ isPaused: Bool) {
+        control.post { control in
+            control.isPaused = isPaused
+            control.instance?.setPaused(isPaused)
+        }
+    }
+
+    /// Starts another processing thread, and returns its index (KIP-663).
+    ///
+    /// - Throws: `ApplicationError` of the kind `invalidState` if the application is not running.
+    @discardableResult
+    public func addThread() async throws -> Int {
+        try await onControlLoop { control, done in
+            done(.success(try Self.instance(in: control).addThread()))
+        }
+    }
+
+    /// Stops the processing thread with the highest index, and returns that index once its tasks are released.
+    ///
+    /// - Throws: `ApplicationError` of the kind `invalidState` if the application is not running or has one thread.
+    @discardableResult
+    public func removeThread() async throws -> Int {
+        try await onControlLoop { control, done in
+            try Self.instance(in: control).removeThread(then: done)
+        }
+    }
+
+    /// Deletes the instance's local state, which the next start restores from the changelogs. Call it before or after
+    /// ``run()``.
+    ///
+    /// - Throws: `ApplicationError` of the kind `stateDirectory`, for example if an instance is using the directory.
+    public func cleanUp() throws {
+        let directory = try StateDirectory(settings, fileSystem: environment.fileSystem)
+        defer { directory.unlock() }
+        try directory.removeState()
+    }
+
+    private static func instance(in control: Control) throws -> StreamsInstance {
+        guard let instance = control.instance else {
+            throw ApplicationError(
+                .invalidState, "The application is not running. Call run() first.")
+        }
+        return instance
+    }
+
+    /// Runs `body` on the control loop. It must either throw, or call its completion exactly once.
+    func onControlLoop<Value: Sendable>(
+        _ body:
+            @escaping @Sendable (Control, @escaping (Result<Value, any Error>) -> Void) throws ->
+            Void
+    ) async throws -> Value {
+        // The event loops stop when this object is released.
+        defer { withExtendedLifetime(self) {} }
+        return try await withCheckedThrowingContinuation { continuation in
+            control.post { control in
+                do {
+                    try body(control) { continuation.resume(with: $0) }
+                } catch {
+                    continuation.resume(throwing: error)
+                }
+            }
+        }
+    }
+}
+
+/// The event loops of the processing threads. A removed thread's loop stays idle until another thread reuses it.
+private final class ProcessingThreads: Sendable {
+    private let threads = Mutex<[Int: ClientThread]>([:])
+
+    func runtime(at index: Int, warn: @escaping @Sendable (String) -> Void) throws -> ClientRuntime
+    {
+        try threads.withLock { threads in
+            let thread = try threads[index] ?? ClientThread(name: "streams-\(index)", warn: warn)
+            threads[index] = thread
+            return thread.runtime
+        }
+    }
+}

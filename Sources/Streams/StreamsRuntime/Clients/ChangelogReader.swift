@@ -1,0 +1,143 @@
+internal import Client
+internal import Model
+internal import Records
+internal import StreamsCore
+
+/// The progress of a task in one changelog partition.
+final class ChangelogCursor {
+    let task: StreamTaskID
+    let store: String
+    let partition: TopicPartition
+    /// True for an input topic, whose records from `endOffset` on are not processed yet and must not be applied.
+    let isBounded: Bool
+    /// The offset in the local state when the task was opened.
+    let startOffset: Int64?
+    /// The next offset to apply, or nil if reading starts at the beginning.
+    fileprivate(set) var position: Int64?
+    /// The offset up to which the task must restore, or nil if it is not known yet.
+    var endOffset: Int64?
+    fileprivate(set) var restoredRecords = 0
+    /// True if the changelog no longer has `position`, so that the local state must be rebuilt.
+    fileprivate(set) var isOutOfRange = false
+    fileprivate let apply: ([InputRecord], _ position: Int64) throws -> Void
+
+    init(
+        task: StreamTaskID, store: String, partition: TopicPartition, offset: Int64?,
+        isBounded: Bool = false,
+        apply: @escaping ([InputRecord], _ position: Int64) throws -> Void
+    ) {
+        self.task = task
+        self.store = store
+        self.partition = partition
+        self.isBounded = isBounded
+        self.apply = apply
+        startOffset = offset
+        position = offset
+    }
+
+    /// True if the position has reached the end. The last record can be earlier, because of transaction markers.
+    var isCaughtUp: Bool { endOffset.map { (position ?? 0) >= $0 } ?? false }
+
+    /// True if the local state does not match the changelog, for example because the topic was recreated.
+    var isInvalid: Bool { isOutOfRange || (!isBounded && (startOffset ?? 0) > (endOffset ?? .max)) }
+
+    fileprivate var needsFetching: Bool { !isBounded || (endOffset != nil && !isCaughtUp) }
+
+    var progress: ChangelogProgress {
+        ChangelogProgress(
+            task: task, store: store, topic: partition.topic.text, partition: partition.partition,
+            offset: position, endOffset: endOffset, restoredRecords: restoredRecords)
+    }
+}
+
+/// The consumer that restores active tasks and updates standby and global tasks (Kafka's `StoreChangelogReader`).
+final class ChangelogReader {
+    /// The bytes that one call of `poll` applies. The limit leaves time for the thread's running tasks.
+    private static let bytesPerPoll = 1 << 20
+
+    private let driver: ClientDriver
+    private var cursors: [ChangelogCursor] = []
+    private var cursorsByPartition: [TopicPartition: ChangelogCursor] = [:]
+
+    init(
+        thread: Int, settings: InstanceSettings, runtime: ClientRuntime, wake: @escaping () -> Void
+    ) {
+        driver = ClientDriver(
+            settings.client("\(thread)-restore-consumer"), consumer: settings.readerConfiguration,
+            runtime: runtime)
+        driver.onRecords = wake
+    }
+
+    /// Replaces the changelogs to read.
+    func assign(_ all: [ChangelogCursor]) {
+        let new = all.filter(\.needsFetching)
+        guard !new.elementsEqual(cursors, by: ===) else { return }
+        driver.assign(
+            new.map { cursor in
+                if cursorsByPartition[cursor.partition] === cursor {
+                    return (cursor.partition, .current)
+                }
+                return (
+                    cursor.partition,
+                    cursor.position.map { .offset(Offset($0)) } ?? .reset(.earliest)
+                )
+            })
+        cursors = new
+        cursorsByPartition = Dictionary(new.map { ($0.partition, $0) }) { first, _ in first }
+    }
+
+    /// Applies some of the fetched records, and returns the cursors that have advanced.
+    func poll() throws -> [ChangelogCursor] {
+        guard !cursors.isEmpty else { return [] }
+        let chunks: [FetchedChunk]
+        do {
+            chunks = try driver.take(atMost: Self.bytesPerPoll)
+        } catch {
+            guard case .offsetOutOfRange(let partition, _) = error else {
+                throw error.threadError(failingTo: "read a changelog")
+            }
+            cursorsByPartition[partition]?.isOutOfRange = true
+            return []
+        }
+        var advanced: [ChangelogCursor] = []
+        for chunk in chunks {
+            guard let cursor = cursorsByPartition[chunk.partition] else { continue }
+            try apply(chunk, to: cursor)
+            advanced.append(cursor)
+        }
+        for cursor in cursors where cursor.position == nil {
+            // Retention may have deleted every record, in which case no chunk ever arrives.
+            guard let start = driver.position(of: cursor.partition) else { continue }
+            try advance(cursor, by: [], to: start.rawValue)
+        }
+        return advanced
+    }
+
+    private func apply(_ chunk: FetchedChunk, to cursor: ChangelogCursor) throws {
+        for batch in chunk.batches where cursor.needsFetching {
+            var records: [InputRecord] = []
+            _ = try chunk.decode(batch, into: &records)
+            try advance(cursor, by: records, to: batch.nextOffset.rawValue)
+        }
+        try advance(cursor, by: [], to: chunk.nextOffset.rawValue)
+        // The consumer is now ahead of a bounded cursor, and must return to it before the bound rises.
+        if !cursor.needsFetching { assign(cursors) }
+    }
+
+    private func advance(_ cursor: ChangelogCursor, by records: [InputRecord], to offset: Int64)
+        throws
+    {
+        let position = cursor.isBounded ? min(offset, cursor.endOffset ?? 0) : offset
+        let applied = position < offset ? records.filter { $0.offset < position } : records
+        try cursor.apply(applied, position)
+        cursor.position = position
+        cursor.restoredRecords += applied.count
+    }
+
+    /// Returns the end of the readable records according to the last fetch response.
+    func fetchedEndOffset(of cursor: ChangelogCursor) -> Int64? {
+        driver.endOffset(of: cursor.partition)?.rawValue
+    }
+
+    func close() { driver.close() }
+}

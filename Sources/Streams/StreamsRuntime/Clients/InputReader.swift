@@ -1,0 +1,201 @@
+internal import Bytes
+package import Client
+internal import Model
+internal import Ports
+package import Records
+internal import Serialization
+package import StreamsCore
+
+/// The fetched batches of one input partition that its task has not received yet. They stay encoded until the task
+/// needs them, which bounds the memory of compressed input.
+final class InputBuffer {
+    let partition: TopicPartition
+    let reset: SourceOffsetReset
+    /// The offset after the last batch that the task has received, or nil if it is unknown.
+    fileprivate(set) var position: Int64?
+    /// The end of the readable records according to the last fetch response.
+    fileprivate(set) var endOffset: Int64?
+    fileprivate var chunks: [FetchedChunk] = []
+    /// The index of the next batch in the first chunk.
+    private var nextBatch = 0
+    fileprivate var byteCount = 0
+    fileprivate var isPaused = false
+
+    init(_ partition: TopicPartition, committed: Int64?, reset: SourceOffsetReset) {
+        self.partition = partition
+        self.reset = reset
+        position = committed
+    }
+
+    var isEmpty: Bool { chunks.isEmpty }
+
+    var lag: Int64? {
+        guard let position, let endOffset else { return nil }
+        return max(endOffset - position, isEmpty ? 0 : 1)
+    }
+
+    /// Removes and decodes whole batches until one of the limits is reached.
+    func decode(records limit: Int, bytes byteLimit: Int) throws(ApplicationError) -> [InputRecord]
+    {
+        var records: [InputRecord] = []
+        var size = 0
+        while let chunk = chunks.first,
+            records.isEmpty || (records.count < limit && size < byteLimit)
+        {
+            if nextBatch < chunk.batches.count {
+                size += try chunk.decode(chunk.batches[nextBatch], into: &records)
+                position = chunk.batches[nextBatch].nextOffset.rawValue
+                nextBatch += 1
+            }
+            guard nextBatch == chunk.batches.count else { continue }
+            position = chunk.nextOffset.rawValue
+            byteCount -= chunk.size
+            nextBatch = 0
+            chunks.removeFirst()
+        }
+        return records
+    }
+}
+
+/// The consumer of a thread's input partitions. It pauses a partition whose buffer is full.
+final class InputReader {
+    /// The largest buffer of one partition, in bytes.
+    private static let partitionBytesMax = 4 << 20
+
+    private let driver: ClientDriver
+    private let log: ThrottledLog
+    private let fetchWait: Duration
+    private var buffers: [InputBuffer] = []
+    private var buffersByPartition: [TopicPartition: InputBuffer] = [:]
+    /// The time until which partitions without lag stay paused. A fetch of only those partitions would wait at the
+    /// broker, and would delay the next fetch of a full partition.
+    private var holdsIdlePartitionsUntil = Instant.zero
+
+    init(
+        thread: Int, settings: InstanceSettings, runtime: ClientRuntime, log: ThrottledLog,
+        wake: @escaping () -> Void
+    ) {
+        driver = ClientDriver(
+            settings.client("\(thread)-consumer"), consumer: settings.readerConfiguration,
+            runtime: runtime)
+        driver.onRecords = wake
+        fetchWait = settings.consumer.maxWait
+        self.log = log
+    }
+
+    var bufferedBytes: Int { buffers.reduce(0) { $0 + $1.byteCount } }
+
+    /// Replaces the partitions to read. A new buffer starts at its position, or else according to its reset policy.
+    func assign(_ new: [InputBuffer]) {
+        driver.assign(
+            new.map { buffer in
+                if buffersByPartition[buffer.partition] === buffer {
+                    return (buffer.partition, .current)
+                }
+                return (
+                    buffer.partition,
+                    buffer.position.map { .offset(Offset($0)) } ?? .reset(buffer.reset.policy)
+                )
+            })
+        buffers = new
+        buffersByPartition = Dictionary(new.map { ($0.partition, $0) }) { first, _ in first }
+    }
+
+    /// Moves the fetched batches to their buffers.
+    func poll() throws {
+        do throws(ClientError) {
+            for chunk in try driver.take() {
+                guard let buffer = buffersByPartition[chunk.partition] else { continue }
+                buffer.chunks.append(chunk)
+                buffer.byteCount += chunk.size
+                buffer.endOffset = driver.endOffset(of: chunk.partition)?.rawValue
+            }
+        } catch {
+            guard case .offsetOutOfRange(let partition, let offset) = error else {
+                throw error.threadError(failingTo: "read the input")
+            }
+            try reset(partition, invalidOffset: offset)
+        }
+    }
+
+    private func reset(_ partition: TopicPartition, invalidOffset offset: Offset)
+        throws(ApplicationError)
+    {
+        guard let buffer = buffersByPartition[partition] else { return }
+        let problem =
+            "Topic \(partition.topic), partition \(partition.partition) has no "
+            + (offset == .none ? "committed offset." : "offset \(offset.rawValue) any more.")
+        guard buffer.reset != .fail else {
+            throw ApplicationError(
+                .invalidOffset,
+                "\(problem) Reset the application's offsets, or set auto.offset.reset.")
+        }
+        log.write(.warning, "\(problem) Reading continues at the \(buffer.reset) offset.")
+        _ = driver.seek(partition, to: .reset(buffer.reset.policy))
+    }
+
+    /// Updates the positions and end offsets of the partitions whose fetch responses had no records.
+    func refreshPositions() {
+        for buffer in buffers {
+            buffer.endOffset = driver.endOffset(of: buffer.partition)?.rawValue
+            if buffer.isEmpty, let position = driver.position(of: buffer.partition) {
+                buffer.position = position.rawValue
+            }
+        }
+    }
+
+    /// Pauses and resumes partitions, so that the buffers hold about `budget` bytes.
+    func applyBackPressure(budget: Int) {
+        let limit = min(max(budget / max(buffers.count, 1), 1), Self.partitionBytesMax)
+        let now = driver.runtime.loop.now
+        if buffers.contains(where: { $0.byteCount >= limit && !$0.isPaused }) {
+            holdsIdlePartitionsUntil = now + fetchWait
+        }
+        let holds = now < holdsIdlePartitionsUntil && buffers.contains { $0.byteCount >= limit }
+        for buffer in buffers {
+            let isPaused = buffer.byteCount >= limit || (holds && buffer.lag == 0)
+            guard isPaused != buffer.isPaused else { continue }
+            buffer.isPaused = isPaused
+            _ = driver.setPaused(buffer.partition, isPaused)
+        }
+    }
+
+    func close() { driver.close() }
+}
+
+extension SourceOffsetReset {
+    fileprivate var policy: OffsetReset {
+        switch self {
+        case .earliest: .earliest
+        case .latest: .latest
+        case .byDuration(let age): .byDuration(age)
+        case .fail: .none
+        }
+    }
+}
+
+extension FetchedChunk {
+    /// Appends the records of one batch, and returns the size of their keys and values in bytes.
+    package func decode(_ batch: RecordBatchView, into records: inout [InputRecord])
+        throws(ApplicationError) -> Int
+    {
+        var size = 0
+        do {
+            try forEachRecord(of: batch) { record in
+                size += (record.key?.count ?? 0) + (record.value?.count ?? 0)
+                records.append(
+                    InputRecord(
+                        offset: record.offset.rawValue, timestamp: record.timestamp.rawValue,
+                        key: record.key?.array, value: record.value?.array,
+                        headers: record.headers.map {
+                            .init(
+                                key: String(decoding: $0.key.array, as: UTF8.self),
+                                value: $0.value?.array)
+                        }))
+            }
+        } catch {
+            throw ApplicationError(.broker, error.description)
+        }
+        return size
+    }
+}

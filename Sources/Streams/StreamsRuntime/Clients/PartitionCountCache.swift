@@ -1,0 +1,63 @@
+internal import Client
+internal import Model
+internal import Ports
+
+/// The partition counts of the sink topics that have a partitioner of their own.
+final class PartitionCountCache {
+    private struct Entry {
+        var count: Int?
+        var nextRefresh = Instant.zero
+        var missingSince: Instant
+        var failure: ClientError?
+    }
+
+    private let cluster: ClusterClient
+    private let loop: any EventLoop
+    private let settings: InstanceSettings
+    private let wake: () -> Void
+    private var entries: [String: Entry] = [:]
+
+    init(
+        cluster: ClusterClient, loop: any EventLoop, settings: InstanceSettings,
+        wake: @escaping () -> Void
+    ) {
+        self.cluster = cluster
+        self.loop = loop
+        self.settings = settings
+        self.wake = wake
+    }
+
+    /// Returns the count, or nil while it is being fetched. Throws if it stays unknown for `max.block.ms`.
+    func count(of topic: String) throws(ClientError) -> Int? {
+        var entry = entries[topic] ?? Entry(missingSince: loop.now)
+        if entry.count == nil,
+            entry.failure != nil || loop.now >= entry.missingSince + settings.producer.blockMax
+        {
+            entries[topic] = nil
+            throw entry.failure
+                ?? .timedOut(
+                    operation: "fetching metadata for topic \(topic)",
+                    limit: settings.producer.blockMax, cause: nil)
+        }
+        guard loop.now >= entry.nextRefresh else { return entry.count }
+        entry.nextRefresh = .distantFuture
+        entries[topic] = entry
+        cluster.fetchLeaders(of: [topic], creatingTopics: true) { [weak self] in
+            self?.received($0, for: topic)
+        }
+        return entry.count
+    }
+
+    private func received(
+        _ result: Result<[String: ClusterClient.Leaders], ClientError>, for topic: String
+    ) {
+        if case .success(let leaders) = result, let count = leaders[topic]?.count {
+            entries[topic]?.count = count
+            entries[topic]?.nextRefresh = loop.now + settings.client.metadataMaxAge
+        } else {
+            entries[topic]?.nextRefresh = loop.now + settings.client.retryBackoff
+            if let error = result.failure, !error.isTransient { entries[topic]?.failure = error }
+        }
+        wake()
+    }
+}

@@ -1,0 +1,256 @@
+internal import Bytes
+internal import Client
+internal import Model
+internal import Ports
+internal import Records
+internal import Serialization
+internal import StreamsCore
+
+/// The producer that all tasks of one thread share (Kafka's `StreamsProducer` and `RecordCollectorImpl`).
+///
+/// `send` never blocks. A record that cannot be buffered yet waits in `backlog`, and the thread stops processing until
+/// the backlog is empty. Callbacks only store results and call `wake`.
+final class ThreadProducer {
+    struct Output {
+        let task: StreamTaskID
+        var record: OutputRecord
+    }
+
+    let driver: ClientDriver
+    /// False until InitProducerId has fenced the thread's previous producer and ended its transaction.
+    private(set) var isReady: Bool
+    private(set) var hasOpenTransaction = false
+    /// The first error that requires the thread to abandon its tasks.
+    private(set) var failure: (any Error)?
+
+    private let configuration: ProducerConfiguration
+    private let partitionCounts: PartitionCountCache
+    private let wake: () -> Void
+    private var backlog: [Output] = []
+    /// The unacknowledged records. A record's index is its token.
+    private var inFlight: [Output?] = []
+    private var freeTokens: [Int] = []
+    private var rejections: [(output: Output, cause: any Error)] = []
+    /// For each partition, the offset after the last record that was acknowledged since the last commit.
+    private var endOffsets: [TopicPartition: Int64] = [:]
+
+    init(
+        thread index: Int, context: InstanceContext, runtime: ClientRuntime,
+        partitionCounts: PartitionCountCache, wake: @escaping () -> Void
+    ) {
+        let settings = context.settings
+        var configuration = settings.producer
+        configuration.transactionalID =
+            settings.isExactlyOnce
+            ? Identifier("\(settings.applicationID)-\(context.processID)-\(index)") : nil
+        self.configuration = configuration
+        self.partitionCounts = partitionCounts
+        self.wake = wake
+        isReady = !settings.isExactlyOnce
+        driver = ClientDriver(
+            settings.client("\(index)-producer"), producer: configuration, runtime: runtime)
+        driver.onDelivery = { [weak self] in self?.delivered($0) }
+        driver.onBufferAvailable = wake
+        guard !isReady else { return }
+        driver.perform(.initialize) { [weak self] error in
+            self?.isReady = error == nil
+            self?.failure = error?.threadError(failingTo: "initialize the transactional producer")
+            wake()
+        }
+    }
+
+    var hasBacklog: Bool { !backlog.isEmpty }
+    /// True if all records have been acknowledged or passed to the production error handler.
+    var isFlushed: Bool {
+        backlog.isEmpty && rejections.isEmpty && freeTokens.count == inFlight.count
+    }
+
+    // MARK: Sending
+
+    func send(_ output: Output) {
+        if !backlog.isEmpty || !append(output) { backlog.append(output) }
+    }
+
+    /// Moves as much of the backlog as possible to the producer's buffer.
+    func drainBacklog() {
+        guard !backlog.isEmpty else { return }
+        backlog.removeFirst(backlog.firstIndex { !append($0) } ?? backlog.count)
+    }
+
+    /// Returns false if the record must wait for buffer space or for its topic's partition count.
+    private func append(_ output: Output) -> Bool {
+        do {
+            switch output.record.partitioning {
+            case .byKey: return append(output, to: nil)
+            case .partition(let partition): return append(output, to: partition)
+            case .hash(let bytes):
+                guard let count = try partitionCounts.count(of: output.record.topic) else {
+                    return false
+                }
+                return append(output, to: Murmur2.partition(of: SharedBytes(bytes), among: count))
+            case .custom:
+                // The partitioner runs only once, so a multicast that has begun continues in `multicast`.
+                return try appendCopies(of: output)
+            }
+        } catch {
+            reject(output, because: error)
+            return true
+        }
+    }
+
+    /// The partitions that have yet to receive the first record of the backlog, if it has a custom partitioner.
+    private var multicast: ArraySlice<Int32?>?
+
+    private func appendCopies(of output: Output) throws -> Bool {
+        if multicast == nil, case .custom(let choose) = output.record.partitioning {
+            guard let count = try partitionCounts.count(of: output.record.topic) else {
+                return false
+            }
+            multicast = try choose(Int32(clamping: count))?.map(Optional.some)[...] ?? [nil]
+        }
+        while let partition = multicast?.first {
+            guard append(output, to: partition) else { return false }
+            multicast?.removeFirst()
+        }
+        multicast = nil
+        return true
+    }
+
+    private func append(_ output: Output, to partition: Int32?) -> Bool {
+        guard failure == nil else { return true }
+        var record = ProducerRecord(output.record, partition: partition)
+        if output.record.origin.purpose == .deadLetter,
+            record.sizeMax > configuration.requestBytesMax
+        {
+            // The headers still identify the input record.
+            (record.key, record.value) = (nil, nil)
+        }
+        guard record.sizeMax <= configuration.requestBytesMax else {
+            // The driver would fail the transaction, after which the handler could not skip the record.
+            let error = ClientError.recordTooLarge(
+                size: record.sizeMax, limit: configuration.requestBytesMax)
+            rejections.append(
+                (output, ApplicationError(.broker, "Topic \(record.topic): \(error)")))
+            return true
+        }
+        let token = freeTokens.last ?? inFlight.count
+        do {
+            try beginTransactionIfNeeded()
+            guard try driver.send(record, token: UInt64(token)) == .appended else { return false }
+        } catch {
+            reject(output, because: error)
+            return true
+        }
+        if freeTokens.popLast() == nil { inFlight.append(output) } else { inFlight[token] = output }
+        return true
+    }
+
+    // MARK: Results
+
+    private func delivered(_ report: DeliveryReport) {
+        if case .written(let base, _) = report.outcome, base != .none {
+            let end = base.rawValue + Int64(report.tokens.count)
+            endOffsets[report.partition] = max(endOffsets[report.partition] ?? 0, end)
+        }
+        for token in report.tokens.map(Int.init) {
+            if case .failed(let error) = report.outcome, let output = inFlight[token] {
+                reject(output, because: error)
+            }
+            inFlight[token] = nil
+            freeTokens.append(token)
+        }
+        wake()
+    }
+
+    private func reject(_ output: Output, because cause: any Error) {
+        guard failure == nil else { return }
+        guard let error = cause as? ClientError else { return rejections.append((output, cause)) }
+        let origin = output.record.origin
+        let reason = ApplicationError(.broker, "Topic \(output.record.topic): \(error.rootCause)")
+        let located = StreamsError(
+            kind: .production, taskID: output.task, processor: origin.processor,
+            input: origin.input,
+            cause: reason)
+        if error.isRecoverable {
+            failure = RecoverableError(located.description)
+        } else if configuration.transactionalID != nil {
+            // The transaction cannot commit any more, so the handler cannot skip the record.
+            failure = located
+        } else {
+            rejections.append((output, reason))
+        }
+    }
+
+    /// Removes and returns the records that the production error handler must decide on.
+    func takeRejections() -> [(output: Output, cause: any Error)] {
+        defer { rejections = [] }
+        return rejections
+    }
+
+    /// Returns the end offsets of the records since the last commit, after that commit has succeeded.
+    func finishCommit() -> [TopicPartition: Int64] {
+        hasOpenTransaction = false
+        defer { endOffsets = [:] }
+        return endOffsets
+    }
+
+    // MARK: Transactions and closing
+
+    func beginTransactionIfNeeded() throws(ClientError) {
+        guard configuration.transactionalID != nil, !hasOpenTransaction else { return }
+        try driver.beginTransaction()
+        hasOpenTransaction = true
+    }
+
+    /// Closes the producer and calls `then`. It first aborts an open transaction or delivers the buffered records,
+    /// such as a dead letter, for at most `limit`.
+    func close(within limit: Duration, then: @escaping () -> Void) {
+        let loop = driver.runtime.loop
+        var timer: TimerID?
+        let finish = { [self] in
+            guard let pending = timer.take() else { return }
+            loop.cancelTimer(pending)
+            loop.atEndOfIteration { [self] in
+                driver.close()
+                then()
+            }
+        }
+        timer = loop.scheduleTimer(at: loop.now + limit, finish)
+        // If the abort fails, the coordinator aborts the transaction after its timeout.
+        if hasOpenTransaction {
+            driver.perform(.abort) { _ in finish() }
+        } else {
+            driver.flush(then: finish)
+        }
+    }
+}
+
+/// The `RecordCollector` of one task.
+final class TaskCollector: RecordCollector {
+    private let task: StreamTaskID
+    private let producer: ThreadProducer
+
+    init(task: StreamTaskID, producer: ThreadProducer) {
+        self.task = task
+        self.producer = producer
+    }
+
+    func send(_ record: OutputRecord) { producer.send(.init(task: task, record: record)) }
+}
+
+extension ProducerRecord {
+    fileprivate init(_ record: OutputRecord, partition: Int32?) {
+        self.init(
+            topic: Identifier(record.topic), partition: partition,
+            key: record.key.map { SharedBytes($0) },
+            value: record.value.map { SharedBytes($0) },
+            headers: record.headers.map { .init($0.key, value: $0.value.map { SharedBytes($0) }) },
+            timestamp: Timestamp(record.timestamp))
+    }
+
+    /// The largest size in bytes of a batch that contains only this record.
+    fileprivate var sizeMax: Int {
+        RecordBatchHeader.size
+            + RecordBatchBuilder.sizeMax(key: key, value: value, headers: headers)
+    }
+}

@@ -1,0 +1,88 @@
+internal import Client
+internal import Model
+internal import Ports
+internal import WireMessages
+
+/// The driver of a `MembershipStateMachine`. It runs on the control loop, so that heartbeats continue while the
+/// member's thread is busy.
+final class GroupMember {
+    typealias Effect = MembershipStateMachine.Effect
+
+    var onEffect: (Effect) -> Void = { _ in }
+    /// True once the member's thread has stopped.
+    private(set) var isClosing = false
+    private var machine: MembershipStateMachine
+    private let groupID: Identifier
+    private let memberID: Identifier
+    private let cluster: ClusterClient
+    private let loop: any EventLoop
+    private var timer: TimerID?
+
+    init(thread index: Int, context: InstanceContext, cluster: ClusterClient) {
+        let join = StreamsGroupHeartbeatRequest(joining: context, thread: index)
+        machine = MembershipStateMachine(
+            join: join, options: context.settings.runtime,
+            seed: context.environment.control.entropy.next())
+        (groupID, memberID) = (join.groupID, join.memberID)
+        self.cluster = cluster
+        loop = context.environment.control.loop
+    }
+
+    /// Passes an event without effects to the state machine.
+    func notify(_ event: (inout MembershipStateMachine) -> Void) {
+        event(&machine)
+        advance()
+    }
+
+    /// Passes an event to the state machine and performs its effects.
+    func handle(_ event: (inout MembershipStateMachine, _ now: Instant) -> [Effect]) {
+        for effect in event(&machine, loop.now) { onEffect(effect) }
+        advance()
+    }
+
+    func close(leavesGroup: Bool, stopsApplication: Bool) {
+        isClosing = true
+        handle { machine, _ in
+            machine.close(leavesGroup: leavesGroup, stopsApplication: stopsApplication)
+        }
+    }
+
+    /// Sends the request that is due, or sets a timer for it.
+    func advance() {
+        if let pending = timer.take() { loop.cancelTimer(pending) }
+        switch machine.nextRequest(now: loop.now) {
+        case .heartbeat(let request): heartbeat(request)
+        case .describe: describe()
+        case nil:
+            guard machine.nextDeadline != .distantFuture else { return }
+            timer = loop.scheduleTimer(at: machine.nextDeadline) { [weak self] in self?.advance() }
+        }
+    }
+
+    private func heartbeat(_ request: StreamsGroupHeartbeatRequest) {
+        let errorCode = { (response: StreamsGroupHeartbeatResponse) in response.errorCode }
+        cluster.callCoordinator(OutgoingRequest(request), errorCode: errorCode) {
+            [weak self] result in
+            self?.handle { machine, now in
+                switch result {
+                case .success(let reply):
+                    machine.received(
+                        reply.response, version: reply.version, isRetry: reply.isRetry, now: now)
+                case .failure(let error): machine.failed(error, now: now)
+                }
+            }
+        }
+    }
+
+    private func describe() {
+        var request = StreamsGroupDescribeRequest()
+        request.groupIDs = [groupID]
+        let errorCode = { (response: StreamsGroupDescribeResponse) in
+            response.groups.first?.errorCode ?? .none
+        }
+        cluster.callCoordinator(OutgoingRequest(request), errorCode: errorCode) {
+            [weak self, memberID] result in
+            self?.handle { $0.described(try? result.get().response.member(memberID), now: $1) }
+        }
+    }
+}

@@ -1,0 +1,143 @@
+internal import Client
+internal import Model
+internal import StreamsCore
+internal import WireMessages
+
+// Conversions between the runtime's types and the messages of streams groups.
+
+extension StreamsGroupHeartbeatRequest {
+    /// Creates the request with which a thread joins the group.
+    init(joining context: InstanceContext, thread index: Int) {
+        self.init()
+        let options = context.settings.runtime
+        groupID = Identifier(context.settings.applicationID)
+        memberID = context.memberID(ofThread: index)
+        processID = Identifier(context.processID)
+        rackID = context.settings.consumer.rack.isEmpty ? nil : context.settings.consumer.rack
+        rebalanceTimeoutMs = Int32(clamping: options.maxPollInterval.inMilliseconds)
+        userEndpoint = options.applicationServer.map { .init(host: $0.host, port: $0.port) }
+        clientTags = Self.pairs(options.clientTags)
+        topology = .init(
+            epoch: 0, subtopologies: context.plan.subtopologies.map { Self.describe($0, context) })
+        setOwnedTasks([:])
+    }
+
+    private static func describe(_ part: StreamsCore.Subtopology, _ context: InstanceContext)
+        -> Subtopology
+    {
+        let repartitions = part.repartitionSourceTopics.map(\.name)
+        // The brokers do not support patterns, so the request lists the topics that matched at the start.
+        let sources = (context.inputTopics[part.id] ?? []).filter { !repartitions.contains($0) }
+        func info(_ topic: InternalTopic) -> TopicInfo {
+            TopicInfo(
+                name: Identifier(topic.name), partitions: topic.partitions ?? 0,
+                replicationFactor: context.settings.runtime.replicationFactor ?? -1,
+                topicConfigs: pairs(topic.configs))
+        }
+        func indexes(of names: [String], in group: [SourceTopics]) -> [Int16] {
+            names.indices.filter { index in
+                group.contains { (try? $0.contains(names[index])) == true }
+            }.map(Int16.init(clamping:))
+        }
+        return Subtopology(
+            subtopologyID: Identifier(String(part.id)),
+            sourceTopics: sources.map { Identifier($0) },
+            sourceTopicRegex: [], stateChangelogTopics: part.changelogTopics.map(info),
+            repartitionSinkTopics: part.repartitionSinkTopics.map { Identifier($0) },
+            repartitionSourceTopics: part.repartitionSourceTopics.map(info),
+            copartitionGroups: part.copartitionGroups.map {
+                CopartitionGroup(
+                    sourceTopics: indexes(of: sources, in: $0), sourceTopicRegex: [],
+                    repartitionSourceTopics: indexes(of: repartitions, in: $0))
+            })
+    }
+
+    private static func pairs(_ values: [String: String]) -> [KeyValue] {
+        values.sorted { $0.key < $1.key }.map {
+            KeyValue(key: Identifier($0.key), value: Identifier($0.value))
+        }
+    }
+
+    mutating func setOwnedTasks(_ tasks: TaskAssignment) {
+        func list(_ role: TaskRole) -> [TaskIds] {
+            Dictionary(grouping: tasks.filter { $0.value == role }.keys, by: \.subtopology)
+                .sorted { $0.key < $1.key }
+                .map {
+                    TaskIds(
+                        subtopologyID: Identifier(String($0.key)),
+                        partitions: $0.value.map(\.partition).sorted())
+                }
+        }
+        (activeTasks, standbyTasks, warmupTasks) = (list(.active), list(.standby), list(.warmup))
+    }
+
+    mutating func setTaskOffsets(_ tasks: [TaskOffsets]) {
+        func entry(_ task: StreamTaskID, _ offset: Int64) -> TaskOffset {
+            TaskOffset(
+                subtopologyID: Identifier(String(task.subtopology)), partition: task.partition,
+                offset: offset)
+        }
+        taskOffsets = tasks.map { entry($0.task, $0.offset) }
+        taskEndOffsets = tasks.compactMap { sums in sums.endOffset.map { entry(sums.task, $0) } }
+    }
+}
+
+extension StreamsGroupHeartbeatResponse {
+    /// The member's tasks, or nil if they have not changed.
+    var assignment: TaskAssignment? {
+        guard activeTasks != nil else { return nil }
+        return TaskAssignment(
+            activeStandbyAndWarmup: [activeTasks, standbyTasks, warmupTasks].map {
+                ($0 ?? []).map { ($0.subtopologyID, $0.partitions) }
+            })
+    }
+
+    /// The partitions of each host, or nil if they have not changed. The response has one entry per thread.
+    var hosts: [HostAssignment]? {
+        guard let partitionsByUserEndpoint else { return nil }
+        var hosts: [HostInfo: HostAssignment] = [:]
+        for entry in partitionsByUserEndpoint {
+            let address = HostInfo(host: entry.userEndpoint.host, port: entry.userEndpoint.port)
+            var host = hosts[address] ?? HostAssignment(host: address)
+            for topic in entry.activePartitions {
+                host.activePartitions[topic.topic.text, default: []].formUnion(topic.partitions)
+            }
+            for topic in entry.standbyPartitions {
+                host.standbyPartitions[topic.topic.text, default: []].formUnion(topic.partitions)
+            }
+            hosts[address] = host
+        }
+        return hosts.values.sorted { $0.host < $1.host }
+    }
+}
+
+extension StreamsGroupDescribeResponse {
+    /// Returns the epoch and the current assignment of a member.
+    func member(_ id: Identifier) -> (epoch: Int32, assignment: TaskAssignment)? {
+        guard let member = groups.first?.members.first(where: { $0.memberID == id }) else {
+            return nil
+        }
+        let lists = [
+            member.assignment.activeTasks, member.assignment.standbyTasks,
+            member.assignment.warmupTasks,
+        ]
+        let tasks = lists.map { $0.map { ($0.subtopologyID, $0.partitions) } }
+        return (member.memberEpoch, TaskAssignment(activeStandbyAndWarmup: tasks))
+    }
+}
+
+extension TaskAssignment {
+    /// An ID that is not a number becomes -1, which the thread reports as an unknown sub-topology.
+    fileprivate init(activeStandbyAndWarmup lists: [[(Identifier, [Int32])]]) {
+        self.init()
+        for (role, list) in zip([TaskRole.active, .standby, .warmup], lists).reversed() {
+            for (subtopology, partitions) in list {
+                for partition in partitions where partition >= 0 {
+                    self[
+                        StreamTaskID(subtopology: Int(subtopology.text) ?? -1, partition: partition)
+                    ] = role
+                }
+            }
+        }
+    }
+}

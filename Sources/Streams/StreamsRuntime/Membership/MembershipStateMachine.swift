@@ -1,0 +1,248 @@
+package import Client
+package import Model
+internal import StreamsCore
+package import WireMessages
+
+/// The sans-I/O state machine of one member of a streams group (KIP-1071). Each processing thread is a member.
+///
+/// The member reports a task as owned from the moment it passes the task to its thread until the thread confirms an
+/// assignment without it. The coordinator therefore never gives a task to two threads.
+package struct MembershipStateMachine {
+    /// The legal transitions are:
+    ///
+    ///     joining → stable → fenced → joining
+    ///     joining, stable → leaving → fenced (the thread is blocked)
+    ///     any state → leaving → left
+    ///     joining, stable → left (a permanent error)
+    package enum State: Hashable {
+        case joining, stable
+        /// The member has lost its tasks, and rejoins once its thread has closed them.
+        case fenced
+        case leaving(rejoins: Bool)
+        case left
+    }
+
+    package enum Request {
+        case heartbeat(StreamsGroupHeartbeatRequest)
+        /// A request for the member's assignment. Kafka sends each assignment once, even if that response is lost.
+        case describe
+    }
+
+    package enum Effect: Hashable {
+        case update(MembershipUpdate)
+        /// The thread must close its tasks without a commit, and then call `tasksAbandoned`.
+        case abandonTasks
+        case hostsChanged([HostAssignment])
+        case warn(String)
+        case fail(ApplicationError)
+        case left
+    }
+
+    /// The number of requests after which a member stops trying to leave. Its session then expires.
+    private static let leaveAttemptsMax = 3
+
+    package private(set) var state = State.joining
+    private let join: StreamsGroupHeartbeatRequest
+    private let backoff: ExponentialBackoff
+    private var random: PRNG
+    private var statuses: GroupStatusMonitor
+    private var current = MembershipUpdate(
+        epoch: 0, assignment: [:], version: 0, isGroupReady: false)
+    private var owned: TaskAssignment = [:]
+    /// The owned tasks that the coordinator has received, or nil if they must be sent again.
+    private var reported: TaskAssignment?
+    private var endpointEpoch: Int32 = 0
+    /// The state in which the in-flight request was sent.
+    private var inFlight: State?
+    private var notBefore = Instant.zero
+    private var failures = 0
+    private var mayHaveMissedAssignment = false
+    private var isDescribeDue = false
+    private var isAwaitingThread = false
+    private var requestsShutdown = false
+    package var taskOffsets: [TaskOffsets] = []
+    /// The time at which the task offsets are due. Kafka 4.3 rejects them, and never requests them.
+    private var nextOffsetReport = Instant.distantFuture
+    private var hasSentOffsets = false
+
+    /// Creates a member that joins with `join`, which has its identity and its topology.
+    package init(join: StreamsGroupHeartbeatRequest, options: RuntimeOptions, seed: UInt64) {
+        self.join = join
+        backoff = ExponentialBackoff(initial: .milliseconds(50), maximum: .seconds(1))
+        random = PRNG(seed: seed)
+        statuses = GroupStatusMonitor(options: options)
+    }
+
+    // MARK: Requests
+
+    /// The time at which `nextRequest` returns a request, unless an event occurs first.
+    package var nextDeadline: Instant {
+        inFlight != nil || state == .fenced || state == .left ? .distantFuture : notBefore
+    }
+
+    package mutating func nextRequest(now: Instant) -> Request? {
+        guard now >= nextDeadline else { return nil }
+        inFlight = state
+        if state == .joining { return .heartbeat(join) }
+        if state == .stable, isDescribeDue { return .describe }
+        var request = StreamsGroupHeartbeatRequest()
+        (request.groupID, request.memberID) = (join.groupID, join.memberID)
+        request.memberEpoch = state == .stable ? current.epoch : -1
+        request.endpointInformationEpoch = endpointEpoch
+        request.shutdownApplication = requestsShutdown
+        guard state == .stable else { return .heartbeat(request) }
+        if reported != owned { request.setOwnedTasks(owned) }
+        reported = owned
+        hasSentOffsets = now >= nextOffsetReport
+        if hasSentOffsets { request.setTaskOffsets(taskOffsets) }
+        return .heartbeat(request)
+    }
+
+    // MARK: Responses
+
+    /// Handles a heartbeat response. `isRetry` is true if the coordinator may have responded to an earlier copy.
+    package mutating func received(
+        _ response: StreamsGroupHeartbeatResponse, version: Int16, isRetry: Bool, now: Instant
+    ) -> [Effect] {
+        let code = response.errorCode
+        guard code == .none else {
+            return failed(.rejected(code, message: response.errorMessage), now: now)
+        }
+        guard inFlight.take() == state else { return [] }
+        if case .leaving = state { return finishLeaving() }
+        if state == .joining { (state, reported) = (.stable, [:]) }
+        failures = 0
+        notBefore = now + .milliseconds(max(response.heartbeatIntervalMs, 10))
+        if version >= 1, response.taskOffsetIntervalMs > 0,
+            hasSentOffsets || nextOffsetReport == .distantFuture
+        {
+            nextOffsetReport =
+                hasSentOffsets ? now + .milliseconds(response.taskOffsetIntervalMs) : now
+        }
+        current.epoch = response.memberEpoch
+        var effects: [Effect] = []
+        if let status = response.status {
+            do {
+                effects = try statuses.update(status, now: now).map(Effect.warn)
+            } catch {
+                return [.fail(error)]
+            }
+            current.isGroupReady = statuses.isGroupReady
+        }
+        endpointEpoch = response.endpointInformationEpoch
+        if let hosts = response.hosts { effects.append(.hostsChanged(hosts)) }
+        mayHaveMissedAssignment = mayHaveMissedAssignment || isRetry
+        if let assignment = response.assignment { setAssignment(assignment) }
+        isDescribeDue = mayHaveMissedAssignment
+        if isDescribeDue || reported != owned { notBefore = now }
+        return effects + [.update(current)]
+    }
+
+    /// Handles the end of a `describe` request. `member` is nil if it failed.
+    package mutating func described(
+        _ member: (epoch: Int32, assignment: TaskAssignment)?, now: Instant
+    ) -> [Effect] {
+        guard inFlight.take() == state else { return [] }
+        isDescribeDue = false
+        guard let member, member.epoch == current.epoch else {
+            notBefore = now + .seconds(1)
+            return []
+        }
+        setAssignment(member.assignment)
+        return [.update(current)]
+    }
+
+    private mutating func setAssignment(_ assignment: TaskAssignment) {
+        mayHaveMissedAssignment = false
+        guard assignment != current.assignment else { return }
+        current.assignment = assignment
+        current.version += 1
+        owned.merge(assignment) { old, new in old == .active ? old : new }
+    }
+
+    /// Handles a heartbeat that failed or that the coordinator rejected.
+    package mutating func failed(_ error: ClientError, now: Instant) -> [Effect] {
+        guard inFlight.take() == state else { return [] }
+        failures += 1
+        notBefore = now + backoff.delay(after: failures, using: &random)
+        (reported, mayHaveMissedAssignment) = (nil, true)
+        if case .leaving = state {
+            return error.isTransient && failures < Self.leaveAttemptsMax ? [] : finishLeaving()
+        }
+        if error.isTransient {
+            // A few failures are normal while a coordinator loads.
+            let isPersistent = failures > 8 || !error.isRetriable
+            return isPersistent || error.isUnreachable
+                ? [.warn("A heartbeat failed and is retried: \(error)")] : []
+        }
+        if state == .stable, case .rejected(let code, _) = error,
+            [.fencedMemberEpoch, .unknownMemberId, .groupIdNotFound].contains(code)
+        {
+            state = .fenced
+            return [
+                .warn("The member was removed from the group (\(code.name)), and rejoins."),
+                loseTasks(),
+            ]
+        }
+        state = .left
+        return [.fail(ApplicationError(rejectedHeartbeat: error, group: join.groupID))]
+    }
+
+    // MARK: Events from the thread
+
+    /// Records that the thread runs only the tasks of the assignment with this version.
+    package mutating func reconciled(version: Int) {
+        guard version == current.version else { return }
+        owned = current.assignment
+        if reported != owned { heartbeatNow() }
+    }
+
+    /// Sends the next heartbeat without waiting for the interval.
+    package mutating func heartbeatNow() {
+        if state == .stable, failures == 0 { notBefore = .zero }
+    }
+
+    package mutating func tasksAbandoned() {
+        isAwaitingThread = false
+        if state == .fenced { state = .joining }
+    }
+
+    /// Leaves the group, so that the tasks of a blocked thread move to other threads.
+    package mutating func threadBlocked() -> [Effect] {
+        guard state == .stable || state == .joining else { return [] }
+        (state, notBefore, failures) = (.leaving(rejoins: true), .zero, 0)
+        return [loseTasks()]
+    }
+
+    /// Ends the membership. Without `leavesGroup`, the member keeps its tasks until its session expires.
+    package mutating func close(leavesGroup: Bool, stopsApplication: Bool) -> [Effect] {
+        guard state != .left, leavesGroup || stopsApplication else {
+            state = .left
+            return [.left]
+        }
+        (state, notBefore, failures) = (.leaving(rejoins: false), .zero, 0)
+        requestsShutdown = stopsApplication
+        return []
+    }
+
+    private mutating func loseTasks() -> Effect {
+        current = MembershipUpdate(
+            epoch: 0, assignment: [:], version: current.version + 1, isGroupReady: false)
+        (owned, endpointEpoch, isAwaitingThread) = ([:], 0, true)
+        (isDescribeDue, hasSentOffsets, nextOffsetReport) = (false, false, .distantFuture)
+        return .abandonTasks
+    }
+
+    private mutating func finishLeaving() -> [Effect] {
+        guard state == .leaving(rejoins: true) else {
+            state = .left
+            return [.left]
+        }
+        state = isAwaitingThread ? .fenced : .joining
+        return []
+    }
+}
+
+extension ClientError {
+    fileprivate var isUnreachable: Bool { !shouldRetryAfterBackoff }
+}

@@ -1,0 +1,131 @@
+internal import Bytes
+internal import Model
+package import Ports
+internal import StreamsCore
+
+/// The locked directory in which an instance keeps its process ID, its `StateSummary` and the state of its tasks.
+package struct StateDirectory {
+    private static let processIDFile = "martlet-process-id"
+    private static let summaryFile = "martlet-topology-state"
+    private static let fileBytesMax = 16 << 20
+
+    let path: String
+    private let fileSystem: any FileSystem
+    private let lock: any DirectoryLock
+
+    /// Creates and locks the application's directory.
+    package init(_ settings: InstanceSettings, fileSystem: any FileSystem) throws(ApplicationError)
+    {
+        path = "\(settings.runtime.stateDirectory)/\(settings.applicationID)"
+        self.fileSystem = fileSystem
+        do {
+            try fileSystem.createDirectory(path, withParents: true)
+            lock = try fileSystem.lock(path)
+        } catch {
+            guard error.kind == .locked else { throw ApplicationError(error) }
+            throw ApplicationError(
+                .stateDirectory,
+                "The state directory \(path) is locked by another instance. Give each instance its own state.dir."
+            )
+        }
+    }
+
+    package func unlock() { lock.release() }
+
+    /// Returns the process ID in the format of Java's `UUID`, and creates it at the first start.
+    func loadProcessID(entropy: any RandomSource) throws(ApplicationError) -> String {
+        if let text = try read(Self.processIDFile) {
+            let groups = text.split(whereSeparator: { $0 == "-" || $0 == "\n" })
+            guard groups.map(\.count) == [8, 4, 4, 4, 12], groups.joined().allSatisfy(\.isHexDigit)
+            else {
+                throw corruption(of: Self.processIDFile)
+            }
+            return groups.joined(separator: "-")
+        }
+        let uuid = UUID.random(entropy.next)
+        let groups = [
+            (uuid.high >> 32, 8), (uuid.high >> 16, 4), (uuid.high, 4), (uuid.low >> 48, 4),
+            (uuid.low, 12),
+        ]
+        let id = groups.map { String(String($0 | 1 << 63, radix: 16).suffix($1)) }.joined(
+            separator: "-")
+        try write(id + "\n", to: Self.processIDFile)
+        return id
+    }
+
+    /// Compares the topology's state with that of the last start, and saves it. Returns the difference if
+    /// `allowsOrphans` is true and state is orphaned.
+    func checkTopology(_ summary: StateSummary, allowsOrphans: Bool) throws(ApplicationError)
+        -> String?
+    {
+        let text = try read(Self.summaryFile)
+        guard text != summary.text else { return nil }
+        var difference: String?
+        if let text {
+            guard let previous = StateSummary(text: text) else {
+                throw corruption(of: Self.summaryFile)
+            }
+            difference = summary.orphanedState(since: previous)
+        }
+        if let difference, !allowsOrphans {
+            throw ApplicationError(
+                .orphanedState,
+                "The topology no longer uses some of the state in \(path):\n\(difference)\nGive the stores and "
+                    + "operators their previous names. To abandon the state, set allow.orphaned.state=true."
+            )
+        }
+        try write(summary.text, to: Self.summaryFile)
+        return difference
+    }
+
+    /// Deletes all local state. The process ID stays, so that the next start fences this instance's producers.
+    package func removeState() throws(ApplicationError) {
+        do {
+            for entry in try fileSystem.list(path)
+            where entry.isDirectory || entry.name == Self.summaryFile {
+                try fileSystem.removeTree("\(path)/\(entry.name)")
+            }
+        } catch {
+            throw ApplicationError(error)
+        }
+    }
+
+    private func corruption(of name: String) -> ApplicationError {
+        ApplicationError(
+            .stateDirectory,
+            "The file \(path)/\(name) is corrupt. Delete it, and start the application again.")
+    }
+
+    private func read(_ name: String) throws(ApplicationError) -> String? {
+        guard fileSystem.exists("\(path)/\(name)") else { return nil }
+        do {
+            let file = try fileSystem.open("\(path)/\(name)", .read)
+            defer { file.close() }
+            let size = Int(min(try file.size(), Int64(Self.fileBytesMax)))
+            return String(decoding: try file.read(at: 0, count: size).array, as: UTF8.self)
+        } catch {
+            throw ApplicationError(error)
+        }
+    }
+
+    private func write(_ text: String, to name: String) throws(ApplicationError) {
+        do {
+            let file = try fileSystem.open("\(path)/\(name).tmp", .replace)
+            defer { file.close() }
+            try file.write([SharedBytes(utf8: text)], at: 0)
+            try file.sync()
+            try fileSystem.rename("\(path)/\(name).tmp", to: "\(path)/\(name)")
+            try fileSystem.syncDirectory(path)
+        } catch {
+            throw ApplicationError(error)
+        }
+    }
+}
+
+extension ApplicationError {
+    init(_ error: FileError) {
+        self.init(
+            .stateDirectory,
+            "The state directory is not usable: \(error). Check its permissions and free space.")
+    }
+}

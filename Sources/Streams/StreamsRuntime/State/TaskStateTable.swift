@@ -1,0 +1,186 @@
+internal import Model
+internal import Ports
+internal import StreamsCore
+internal import StreamsState
+
+/// The task states that one thread has opened. It ensures that only one thread of the instance opens each directory.
+///
+/// A state stays open for a while after its task is closed. A promoted standby and a recovering task then keep their
+/// in-memory stores, although the coordinator revokes a task before it assigns it in another role.
+final class TaskStateTable {
+    private static let idleTimeMax = Duration.seconds(60)
+
+    private let thread: Int
+    private let context: InstanceContext
+    private let log: ThrottledLog
+    private var entries: [StreamTaskID: (state: TaskState, idleSince: Instant?)] = [:]
+    /// The time since which each task directory has been unused.
+    private var unusedSince: [StreamTaskID: Instant] = [:]
+
+    init(thread: Int, context: InstanceContext, log: ThrottledLog) {
+        self.thread = thread
+        self.context = context
+        self.log = log
+    }
+
+    /// The ID of this thread's global task. Stores have no locks, so each thread has its own copy of the global stores.
+    var globalID: StreamTaskID { StreamTaskID(subtopology: -1, partition: Int32(thread)) }
+
+    private func directory(of id: StreamTaskID) -> String {
+        "\(context.directory)/" + (id == globalID ? "global-\(thread)" : id.description)
+    }
+
+    /// Returns the task's state, or nil while another thread has it. Corrupt state is deleted.
+    func open(_ id: StreamTaskID, stores: [StoreDescriptor]) throws -> TaskState? {
+        if let state = entries[id]?.state {
+            entries[id] = (state, nil)
+            return state
+        }
+        guard lock(id, requestsRelease: true) else { return nil }
+        do {
+            let state: TaskState
+            do {
+                state = try load(id, stores: stores)
+            } catch let error as StateStoreError where error.kind == .corrupt {
+                log.write(
+                    .warning,
+                    "The local state of task \(id) is deleted and restored, because it is corrupt: \(error)"
+                )
+                try removeDirectory(of: id)
+                state = try load(id, stores: stores)
+            }
+            entries[id] = (state, nil)
+            return state
+        } catch {
+            unlock(id)
+            throw StreamsError(kind: .state, taskID: id, processor: nil, input: nil, cause: error)
+        }
+    }
+
+    private func load(_ id: StreamTaskID, stores: [StoreDescriptor]) throws -> TaskState {
+        guard let backends = context.environment.backends,
+            stores.contains(where: \.configuration.isPersistent)
+        else {
+            return try TaskState(stores: stores, persistentBackend: nil)
+        }
+        try context.environment.fileSystem.createDirectory(directory(of: id), withParents: false)
+        let backend = try backends.openBackend(in: directory(of: id))
+        do {
+            return try TaskState(stores: stores, persistentBackend: backend)
+        } catch {
+            // The first error describes the problem.
+            try? backend.close()
+            throw error
+        }
+    }
+
+    /// Marks a state as unused.
+    func release(_ id: StreamTaskID, now: Instant) {
+        entries[id]?.state.abort()
+        entries[id]?.idleSince = now
+    }
+
+    /// Closes the unused states that have expired or that another thread needs.
+    func closeIdleStates(now: Instant) {
+        let idle = entries.compactMap { id, entry in entry.idleSince.map { (id: id, since: $0) } }
+        guard !idle.isEmpty else { return }
+        let requested = context.status.update { $0.requestedStates }
+        for (id, since) in idle.sorted(by: { $0.id < $1.id })
+        where requested.contains(id) || now >= since + Self.idleTimeMax {
+            close(id)
+            unlock(id)
+        }
+    }
+
+    func closeAll() {
+        for id in entries.keys.sorted() {
+            close(id)
+            unlock(id)
+        }
+    }
+
+    /// Closes and deletes an unused state, so that its task restores it from the changelogs.
+    func delete(_ id: StreamTaskID) throws {
+        guard entries[id] != nil else { return }
+        close(id)
+        defer { unlock(id) }
+        do {
+            try removeDirectory(of: id)
+        } catch {
+            throw StreamsError(kind: .state, taskID: id, processor: nil, input: nil, cause: error)
+        }
+    }
+
+    /// Deletes the task directories that no thread has used for `state.cleanup.delay.ms`.
+    func removeObsoleteDirectories(now: Instant) {
+        do {
+            let owners = context.status.update { $0.stateOwners }
+            let unused = try context.environment.fileSystem.list(context.directory)
+                .compactMap { $0.isDirectory ? StreamTaskID(directoryName: $0.name) : nil }.filter {
+                    owners[$0] == nil
+                }
+            unusedSince = Dictionary(unused.map { ($0, unusedSince[$0] ?? now) }) { first, _ in
+                first
+            }
+            for id in unused
+            where now - (unusedSince[id] ?? now) >= context.settings.runtime.stateCleanupDelay {
+                guard lock(id, requestsRelease: false) else { continue }
+                defer { unlock(id) }
+                try removeDirectory(of: id)
+                log.write(.info, "Deleted the local state of task \(id), which runs elsewhere.")
+            }
+        } catch {
+            log.warn(about: "cleanup", "Obsolete task state could not be deleted: \(error)")
+        }
+    }
+
+    /// The offset sums of all open states that have a changelog.
+    var offsetSums: [(task: StreamTaskID, sum: Int64)] {
+        entries.filter { $0.key != globalID }.sorted { $0.key < $1.key }.compactMap { id, entry in
+            let logged = entry.state.stores.filter { $0.descriptor.changelogTopic != nil }
+            let offsets = logged.map { $0.changelogOffset(partition: id.partition) ?? 0 }
+            return logged.isEmpty ? nil : (id, offsets.reduce(0) { $0.saturatingAdd($1) })
+        }
+    }
+
+    private func close(_ id: StreamTaskID) {
+        do {
+            try entries.removeValue(forKey: id)?.state.close()
+        } catch {
+            log.write(
+                .warning,
+                "The state of task \(id) did not close cleanly, so its next start restores more: \(error)"
+            )
+        }
+    }
+
+    private func removeDirectory(of id: StreamTaskID) throws {
+        guard context.environment.fileSystem.exists(directory(of: id)) else { return }
+        try context.environment.backends?.deleteBackend(in: directory(of: id))
+        try context.environment.fileSystem.removeTree(directory(of: id))
+    }
+
+    private func lock(_ id: StreamTaskID, requestsRelease: Bool) -> Bool {
+        context.status.update { status in
+            guard status.stateOwners[id] == nil else {
+                if requestsRelease { status.requestedStates.insert(id) }
+                return false
+            }
+            status.stateOwners[id] = thread
+            status.requestedStates.remove(id)
+            return true
+        }
+    }
+
+    private func unlock(_ id: StreamTaskID) { context.status.update { $0.stateOwners[id] = nil } }
+}
+
+extension StreamTaskID {
+    fileprivate init?(directoryName name: String) {
+        let parts = name.split(separator: "_")
+        guard parts.count == 2, let subtopology = Int(parts[0]), subtopology >= 0,
+            let partition = Int32(parts[1])
+        else { return nil }
+        self.init(subtopology: subtopology, partition: partition)
+    }
+}

@@ -1,0 +1,193 @@
+internal import Client
+internal import Model
+internal import Ports
+package import StreamsCore
+
+/// The way in which an instance stops (KIP-812, KIP-1153).
+public struct CloseOptions: Hashable, Sendable {
+    /// Whether the tasks move to other instances at once. If false, they stay assigned until the session timeout, so
+    /// that a quick restart with the same state directory causes no rebalance.
+    public var leavesGroup: Bool
+    /// The time within which the threads must commit and stop.
+    public var timeout: Duration
+
+    public init(leavesGroup: Bool = true, timeout: Duration = .seconds(30)) {
+        self.leavesGroup = leavesGroup
+        self.timeout = timeout
+    }
+}
+
+/// One instance of an application (Kafka's `KafkaStreams`). It runs on the control loop, and connects each processing
+/// thread with its group member. It exchanges only posted messages with the threads.
+package final class StreamsInstance {
+    /// The variable in which a processing loop keeps its thread.
+    final class ThreadCell { var thread: StreamThread? }
+
+    final class ThreadHandle {
+        let cell: LoopBound<ThreadCell>
+        let member: GroupMember
+        var lastReport: Instant
+        var isStopping = false
+        var onRemoved: ((Result<Int, any Error>) -> Void)?
+
+        init(cell: LoopBound<ThreadCell>, member: GroupMember, now: Instant) {
+            self.cell = cell
+            self.member = member
+            lastReport = now
+        }
+
+        func post(_ command: @escaping @Sendable (StreamThread) -> Void) {
+            cell.post { $0.thread.map(command) }
+        }
+    }
+
+    let plan: TopologyPlan
+    let settings: InstanceSettings
+    let environment: InstanceEnvironment
+    let status: InstanceStatus
+    let log: ThrottledLog
+    let cluster: ClusterClient
+    /// The threads by index.
+    var threads: [Int: ThreadHandle] = [:]
+    /// Nil until the source patterns are resolved.
+    var context: InstanceContext?
+    var isPaused = false
+    private(set) var state = ApplicationState.created
+    private(set) var closeOptions = CloseOptions()
+    private(set) var stopsApplication = false
+    private var directory: StateDirectory?
+    private var failure: (any Error)?
+    private var closeTimer: TimerID?
+    private let onStopped: ((any Error)?) -> Void
+
+    /// Creates an instance on the control loop. `onStopped` receives the error that stopped it, or nil.
+    package init(
+        plan: TopologyPlan, settings: InstanceSettings, environment: InstanceEnvironment,
+        status: InstanceStatus,
+        onStopped: @escaping ((any Error)?) -> Void
+    ) {
+        self.plan = plan
+        self.settings = settings
+        self.environment = environment
+        self.status = status
+        self.onStopped = onStopped
+        log = ThrottledLog(
+            prefix: settings.applicationID, output: settings.log, loop: environment.control.loop)
+        cluster = ClusterClient(
+            settings.client("member"), groupID: settings.applicationID, runtime: environment.control
+        )
+    }
+
+    var loop: any EventLoop { environment.control.loop }
+    var isActive: Bool { state == .rebalancing || state == .running }
+
+    // MARK: Starting
+
+    package func start() {
+        guard state == .created else { return }
+        setState(.rebalancing)
+        do {
+            let directory = try StateDirectory(settings, fileSystem: environment.fileSystem)
+            self.directory = directory
+            let processID = try directory.loadProcessID(entropy: environment.control.entropy)
+            let summary = StateSummary(plan)
+            if let orphans = try directory.checkTopology(
+                summary, allowsOrphans: settings.runtime.allowsOrphanedState)
+            {
+                log.write(.warning, "The topology abandons some of its earlier state:\n\(orphans)")
+            }
+            resolveInputTopics { [weak self] in
+                self?.startThreads($0, directory: directory.path, processID: processID)
+            }
+        } catch {
+            fail(error)
+        }
+    }
+
+    private func startThreads(_ inputTopics: [Int: [String]], directory: String, processID: String)
+    {
+        status.update { $0.inputTopics = inputTopics }
+        context = InstanceContext(
+            plan: plan, inputTopics: inputTopics, settings: settings, environment: environment,
+            status: status,
+            directory: directory, processID: processID)
+        do {
+            for _ in 0..<settings.runtime.threadCount { try addThread() }
+            watchThreads()
+        } catch {
+            fail(error)
+        }
+    }
+
+    func setState(_ new: ApplicationState) {
+        guard new != state else { return }
+        let old = state
+        state = new
+        status.update { $0.metrics.state = new }
+        log.write(.info, "The state is now \(new).")
+        settings.runtime.onEvent(.stateChanged(from: old, to: new))
+    }
+
+    // MARK: Stopping
+
+    /// Commits, stops all threads and calls `onStopped`.
+    package func close(_ options: CloseOptions) {
+        guard isActive || state == .created else { return }
+        closeOptions = options
+        setState(.stopping)
+        for index in threads.keys.sorted() { stopThread(index) }
+        closeTimer = loop.scheduleTimer(at: loop.now + options.timeout) { [weak self] in
+            self?.closeTimedOut()
+        }
+        finishIfStopped()
+    }
+
+    /// Stops the instance because of an error. The first error is the one that `onStopped` receives.
+    func fail(_ error: any Error, stopsApplication: Bool = false) {
+        guard state != .stopped, state != .failed, failure == nil else { return }
+        failure = error
+        self.stopsApplication = stopsApplication
+        log.write(.error, "The instance stops. \(error)")
+        close(CloseOptions())
+    }
+
+    private func closeTimedOut() {
+        let running = status.current.metrics.threads.map(\.index).filter {
+            threads[$0]?.member.isClosing == false
+        }
+        if !running.isEmpty {
+            failure =
+                failure
+                ?? ApplicationError(
+                    .timedOut,
+                    "Threads \(running) did not stop within the close timeout. A processor is blocked, or the brokers are "
+                        + "unreachable. The records since their last commit will be processed again."
+                )
+        }
+        for index in threads.keys.sorted() where threads[index]?.member.isClosing == false {
+            // The thread stops as soon as it runs again, and `threadStopped` then unlocks the directory.
+            threads[index]?.post { $0.membershipLost() }
+        }
+        finish()
+    }
+
+    func finishIfStopped() {
+        guard threads.isEmpty, !isActive else { return }
+        directory.take()?.unlock()
+        if state == .stopping { finish() }
+    }
+
+    private func finish() {
+        if let timer = closeTimer.take() { loop.cancelTimer(timer) }
+        setState(failure == nil ? .stopped : .failed)
+        for handle in threads.values {
+            handle.onRemoved.take()?(
+                .failure(ApplicationError(.timedOut, "The thread did not stop in time.")))
+        }
+        // This method can run inside a callback of the cluster client.
+        loop.atEndOfIteration { [self] in
+            cluster.close()
+            onStopped(failure)
+        }
+    }
+}

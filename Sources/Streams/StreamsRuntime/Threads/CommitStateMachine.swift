@@ -1,0 +1,99 @@
+package import Client
+package import Model
+
+/// The sans-I/O state machine that orders the steps of a thread's commit. No task processes records meanwhile.
+///
+///     at least once:  flush → commitOffsets → commitStores
+///     exactly once:   flush → addOffsetsToTransaction → commitTransaction → commitStores
+///
+/// The stores commit last, so they never contain a write that the changelog lacks.
+package struct CommitStateMachine {
+    package enum Step: Hashable {
+        /// Wait until the brokers have acknowledged all output and changelog records.
+        case flush
+        case commitOffsets, addOffsetsToTransaction, commitTransaction, commitStores
+    }
+
+    private static let retryBackoff = Duration.milliseconds(100)
+
+    /// The current step, or nil if no commit is in progress.
+    package private(set) var step: Step?
+    package private(set) var startTime = Instant.zero
+    /// The time at which the next periodic commit is due.
+    package private(set) var nextCommit: Instant
+    /// The time at which the current step may be sent, or nil while it is in flight.
+    private var notBefore: Instant?
+    private let options: RuntimeOptions
+
+    package init(options: RuntimeOptions, now: Instant) {
+        self.options = options
+        nextCommit = now + options.effectiveCommitInterval
+    }
+
+    package mutating func begin(now: Instant) {
+        precondition(step == nil, "a commit is in progress")
+        (step, startTime, notBefore) = (.flush, now, now)
+    }
+
+    /// Returns the step to perform, or nil if none is due. Its result goes to `stepSucceeded` or `stepFailed`.
+    package mutating func takeDueStep(now: Instant) -> Step? {
+        guard let time = notBefore, now >= time else { return nil }
+        notBefore = nil
+        return step
+    }
+
+    package mutating func stepSucceeded(now: Instant) {
+        switch step {
+        case .flush:
+            step = options.guarantee == .exactlyOnce ? .addOffsetsToTransaction : .commitOffsets
+        case .addOffsetsToTransaction: step = .commitTransaction
+        case .commitOffsets, .commitTransaction: step = .commitStores
+        case .commitStores, nil: return restartInterval(now: now)
+        }
+        notBefore = now
+    }
+
+    /// Schedules a retry of the step and returns true, or returns false if the commit has failed.
+    ///
+    /// A transaction is never resumed, even if its outcome is unknown. A new producer resolves it, and the tasks then
+    /// restore their stores to the offsets that turn out to be committed.
+    package mutating func stepFailed(_ error: ClientError, now: Instant) -> Bool {
+        // A stale epoch only means that the latest heartbeat response has not reached the thread yet.
+        let isTransient = error.isTransient || error == .rejected(.staleMemberEpoch, message: nil)
+        guard step == .commitOffsets, isTransient, now < startTime + options.taskTimeout else {
+            return false
+        }
+        notBefore = now + Self.retryBackoff
+        return true
+    }
+
+    /// Ends the commit in progress, if any, and starts a new commit interval.
+    package mutating func restartInterval(now: Instant) {
+        (step, notBefore, nextCommit) = (nil, nil, now + options.effectiveCommitInterval)
+    }
+}
+
+/// The policy for a thread that restarts its tasks after failures: the backoff, and when to stop trying.
+package struct RecoveryPolicy {
+    private let timeout: Duration
+    private var streak: (start: Instant, last: Instant, count: Int)?
+
+    package init(timeout: Duration) { self.timeout = timeout }
+
+    /// Returns the backoff before the next attempt, or nil if failures have prevented every commit for the timeout.
+    package mutating func failed(now: Instant) -> Duration? {
+        // An idle thread does not commit, so a long time without failures also ends the streak.
+        guard let previous = streak, now - previous.last <= max(timeout, .seconds(300)) else {
+            streak = (now, now, 0)
+            return .zero
+        }
+        guard now - previous.start < timeout else {
+            streak = nil
+            return nil
+        }
+        streak = (previous.start, now, previous.count + 1)
+        return Duration.milliseconds(100).doubled(min(previous.count, 8), upTo: .seconds(2))
+    }
+
+    package mutating func committed() { streak = nil }
+}

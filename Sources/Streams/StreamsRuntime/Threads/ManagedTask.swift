@@ -1,0 +1,160 @@
+internal import Client
+internal import Model
+internal import StreamsCore
+internal import StreamsState
+
+/// A task that is assigned to a thread, with its position in the life cycle.
+final class ManagedTask {
+    /// An active task passes through all phases in order. A standby task stays in `restoring`.
+    enum Phase {
+        case awaitingMetadata
+        case awaitingCommittedOffsets
+        /// The end offsets are requested after the committed offsets are stable. They then cover every record of the
+        /// previous owner's last transaction.
+        case awaitingEndOffsets
+        case restoring
+        case running
+    }
+
+    let id: StreamTaskID
+    let role: TaskRole
+    let subtopology: Subtopology
+    let state: TaskState
+    let restorer: StandbyTask
+    let openTime: Instant
+    var phase: Phase
+    /// The changelogs, until the task is running.
+    var cursors: [ChangelogCursor]
+    var partitions: [TopicPartition] = []
+    var committed: [InputOffset] = []
+    /// The processors and their inputs, once the task is running.
+    var active: StreamTask?
+    var buffers: [InputBuffer] = []
+    /// The input offsets of the commit in progress.
+    var prepared: [InputOffset]?
+    /// True if the task's input partitions have changed, so that it must commit and be opened again.
+    var needsReopening = false
+    /// The number of records to process before the thread checks its clock. It adapts to slow processors.
+    var sliceSize = 1
+    var endToEndLatency: Duration?
+
+    init(
+        id: StreamTaskID, role: TaskRole, subtopology: Subtopology, state: TaskState,
+        uncommittedBytesMax: Int, now: Instant
+    ) {
+        self.id = id
+        self.role = role
+        self.subtopology = subtopology
+        self.state = state
+        openTime = now
+        phase = role == .active ? .awaitingMetadata : .restoring
+        let restorer = StandbyTask(id: id, state: state)
+        self.restorer = restorer
+        // Several stores can share a source topic. Reading starts at the earliest of their offsets.
+        var topics: Set<String> = []
+        cursors = restorer.changelogs.sorted { ($0.offset ?? -1) < ($1.offset ?? -1) }
+            .filter { topics.insert($0.topic).inserted }.map { changelog in
+                ChangelogCursor(
+                    task: id, store: changelog.store,
+                    partition: TopicPartition(Identifier(changelog.topic), id.partition),
+                    offset: changelog.offset, isBounded: changelog.isSourceTopic
+                ) { records, position in
+                    try restorer.restore(records, from: changelog.topic, position: position)
+                    if state.uncommittedBytes >= uncommittedBytesMax { try restorer.commit() }
+                }
+            }
+    }
+
+    var isRestored: Bool {
+        role == .active && phase == .restoring && cursors.allSatisfy(\.isCaughtUp)
+    }
+
+    /// Limits the restoration from source topics to the group's committed offsets.
+    func setCommitted(_ offsets: [TopicPartition: CommittedOffset]) {
+        committed = partitions.compactMap { partition in
+            offsets[partition].map {
+                InputOffset(
+                    topic: partition.topic.text, offset: $0.offset.rawValue, metadata: $0.metadata)
+            }
+        }
+        for cursor in cursors where cursor.isBounded {
+            cursor.endOffset = offsets[cursor.partition]?.offset.rawValue ?? 0
+        }
+    }
+
+    /// Passes buffered batches to each empty input, and returns true if there were any.
+    func feed(_ task: StreamTask, options: ProcessingOptions, now: Int64) throws -> Bool {
+        var hasFed = false
+        for (input, buffer) in buffers.enumerated()
+        where !buffer.isEmpty && task.isEmpty(input: input) {
+            let records = try buffer.decode(
+                records: options.bufferedRecordsPerPartition,
+                bytes: options.bufferedBytesPerPartition)
+            try task.add(
+                records, toInput: input, position: buffer.position ?? 0, lag: buffer.lag, now: now)
+            hasFed = true
+        }
+        return hasFed
+    }
+
+    var totals: ProcessingTotals {
+        var totals = active.map { ProcessingTotals($0.counters) } ?? ProcessingTotals()
+        totals.restoredRecords = restorer.restoredRecords
+        return totals
+    }
+
+    var metrics: TaskMetrics {
+        var lags: [String: Int64] = [:]
+        for (input, buffer) in buffers.enumerated() {
+            guard let end = buffer.endOffset, let next = active?.nextOffset(ofInput: input) else {
+                continue
+            }
+            lags[buffer.partition.topic.text] = max(end - next, 0)
+        }
+        return TaskMetrics(
+            id: id, role: role, isRunning: phase == .running, totals: totals, inputLag: lags,
+            changelogs: cursors.map(\.progress), endToEndLatency: endToEndLatency,
+            maxLateness: .milliseconds(active?.counters.maxLateness ?? 0))
+    }
+}
+
+/// A thread's copy of the global stores. No task of the thread starts before it is loaded.
+final class ManagedGlobalTask {
+    let task: GlobalTask
+    let openTime: Instant
+    var cursors: [ChangelogCursor] = []
+    var isLoaded = false
+
+    init(_ task: GlobalTask, now: Instant) {
+        self.task = task
+        openTime = now
+    }
+
+    /// True if every topic has cursors.
+    var hasMetadata: Bool { Set(cursors.map(\.partition.topic)).count == task.topics.count }
+
+    /// Adds cursors for the partitions that have none.
+    func addPartitions(
+        _ counts: [String: Int], id: StreamTaskID, uncommittedBytesMax: Int,
+        now: @escaping () -> Int64
+    ) {
+        let known = Set(cursors.map(\.partition))
+        for store in task.state.stores {
+            guard let topic = store.descriptor.changelogTopic else { continue }
+            for number in 0..<Int32(clamping: counts[topic] ?? 0) {
+                let partition = TopicPartition(Identifier(topic), number)
+                guard !known.contains(partition) else { continue }
+                let offset = task.offset(of: topic, partition: number)
+                cursors.append(
+                    ChangelogCursor(
+                        task: id, store: store.name, partition: partition, offset: offset
+                    ) {
+                        [task] records, position in
+                        try task.process(
+                            records, from: topic, partition: number, position: position, now: now())
+                        if task.state.uncommittedBytes >= uncommittedBytesMax { try task.commit() }
+                    })
+            }
+        }
+    }
+}

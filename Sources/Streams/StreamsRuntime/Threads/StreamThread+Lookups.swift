@@ -1,0 +1,223 @@
+internal import Client
+internal import Model
+internal import Ports
+internal import StreamsCore
+
+/// The times at which a thread may send each kind of request. One request of each kind can be in flight.
+struct LookupSchedule {
+    enum Kind { case metadata, committedOffsets, standbyLimits, endOffsets, purge }
+
+    /// The time without progress after which a thread logs what it is waiting for.
+    static let warningDelay = Duration.seconds(15)
+
+    var notBefore: [Kind: Instant] = [:]
+    var nextMetadataRefresh = Instant.zero
+    var lastFailure: ClientError?
+    /// The committed offsets of repartition topics, below which records can be deleted.
+    var purgeableOffsets: [TopicPartition: Int64] = [:]
+    /// The time since which each task has been waiting for its state.
+    var waitingSince: [StreamTaskID: Instant] = [:]
+    /// The sum of all restoring positions, and the time at which it last changed.
+    var restoreProgress: (sum: Int64, time: Instant) = (0, .zero)
+
+    func isDue(_ kind: Kind, now: Instant) -> Bool { now >= notBefore[kind] ?? .zero }
+
+    mutating func isWaitingLong(for task: StreamTaskID, now: Instant) -> Bool {
+        waitingSince[task] = waitingSince[task] ?? now
+        return now - (waitingSince[task] ?? now) >= Self.warningDelay
+    }
+}
+
+/// The requests with which a thread opens its tasks and maintains its topics.
+extension StreamThread {
+    private static let metadataRefreshInterval = Duration.seconds(30)
+
+    func startLookups(_ producer: ThreadProducer) throws {
+        guard phase == .running else { return }
+        if lookups.isDue(.metadata, now: now) { fetchMetadata() }
+        // A previous producer of this thread may have an open transaction until the new one is ready.
+        if lookups.isDue(.committedOffsets, now: now), producer.isReady { fetchCommittedOffsets() }
+        if lookups.isDue(.standbyLimits, now: now) { fetchStandbyLimits() }
+        if lookups.isDue(.endOffsets, now: now) { fetchEndOffsets() }
+        if lookups.isDue(.purge, now: now), !lookups.purgeableOffsets.isEmpty {
+            purgeRepartitionTopics()
+        }
+        try checkOpeningTasks()
+    }
+
+    /// Returns the callback of a request. `apply` returns the time until the next request of this kind.
+    private func completion<Value>(
+        of kind: LookupSchedule.Kind, action: String,
+        apply: @escaping (StreamThread, Value) -> Duration
+    ) -> (Result<Value, ClientError>) -> Void {
+        lookups.notBefore[kind] = .distantFuture
+        return { [weak self] result in
+            guard let self, phase != .stopped else { return }
+            var delay = retryBackoff
+            switch result {
+            case .success(let value): delay = apply(self, value)
+            case .failure(let error) where error.isTransient: lookups.lastFailure = error
+            case .failure(let error) where kind == .purge:
+                log.warn(about: "purge", "Failed to \(action): \(error)")
+                delay = options.repartitionPurgeInterval
+            case .failure(let error):
+                if phase == .running { pendingError = error.threadError(failingTo: action) }
+            }
+            lookups.notBefore[kind] = now + delay
+            wake()
+        }
+    }
+
+    private var retryBackoff: Duration { context.settings.client.retryBackoff }
+
+    private func fetchMetadata() {
+        let waiting = tasks.filter { $0.phase == .awaitingMetadata }
+        guard !waiting.isEmpty || global?.hasMetadata == false || now >= lookups.nextMetadataRefresh
+        else { return }
+        let topics = Set(context.inputTopics.values.joined()).union(global?.task.topics ?? [])
+        let done = completion(of: .metadata, action: "fetch topic metadata") {
+            (thread, leaders: [String: ClusterClient.Leaders]) in
+            thread.apply(partitionCounts: leaders.mapValues(\.count))
+        }
+        cluster.fetchLeaders(of: topics.sorted(), then: done)
+    }
+
+    private func apply(partitionCounts counts: [String: Int]) -> Duration {
+        context.status.update { $0.partitionCounts.merge(counts) { $1 } }
+        for task in tasks where task.role == .active {
+            let topics = context.inputTopics[task.id.subtopology] ?? []
+            guard topics.allSatisfy({ counts[$0] != nil }) else { continue }
+            let partitions = topics.filter { counts[$0] ?? 0 > task.id.partition }
+                .map { TopicPartition(Identifier($0), task.id.partition) }
+            if task.phase != .awaitingMetadata {
+                if partitions.count > task.partitions.count { task.needsReopening = true }
+            } else if !partitions.isEmpty {
+                (task.partitions, task.phase) = (partitions, .awaitingCommittedOffsets)
+            }
+        }
+        global?.addPartitions(counts, id: states.globalID, uncommittedBytesMax: restoreBatchBytes) {
+            [runtime] in
+            runtime.loop.wallTime.rawValue
+        }
+        assignChangelogs()
+        let isComplete = context.inputTopics.values.joined().allSatisfy { counts[$0] != nil }
+        let interval = min(Self.metadataRefreshInterval, context.settings.client.metadataMaxAge)
+        lookups.nextMetadataRefresh = now + (isComplete ? interval : .seconds(1))
+        return retryBackoff
+    }
+
+    private func fetchCommittedOffsets() {
+        let waiting = tasks.filter { $0.phase == .awaitingCommittedOffsets }
+        guard !waiting.isEmpty else { return }
+        let done = completion(of: .committedOffsets, action: "fetch the committed offsets") {
+            (thread, offsets: [TopicPartition: CommittedOffset]) in
+            for task in waiting {
+                task.setCommitted(offsets)
+                task.phase = task.cursors.isEmpty ? .restoring : .awaitingEndOffsets
+            }
+            thread.assignChangelogs()
+            return .zero
+        }
+        cluster.fetchCommittedOffsets(of: waiting.flatMap(\.partitions), then: done)
+    }
+
+    /// Fetches the offsets up to which standby tasks may apply source topics.
+    private func fetchStandbyLimits() {
+        let standbys = tasks.filter { $0.role != .active }
+        let partitions = standbys.flatMap(\.cursors).filter(\.isBounded).map(\.partition)
+        guard !partitions.isEmpty else { return }
+        let done = completion(of: .standbyLimits, action: "fetch the committed offsets") {
+            (thread, offsets: [TopicPartition: CommittedOffset]) in
+            for task in standbys { task.setCommitted(offsets) }
+            thread.assignChangelogs()
+            return .seconds(1)
+        }
+        cluster.fetchCommittedOffsets(of: partitions, then: done)
+    }
+
+    private func fetchEndOffsets() {
+        var groups = tasks.filter { $0.phase == .awaitingEndOffsets }.map {
+            (task: Optional($0), cursors: $0.cursors)
+        }
+        if let global, !global.isLoaded, global.hasMetadata,
+            global.cursors.contains(where: { $0.endOffset == nil })
+        {
+            groups.append((nil, global.cursors))
+        }
+        guard !groups.isEmpty else { return }
+        let done = completion(of: .endOffsets, action: "fetch the end offsets of changelogs") {
+            (thread, offsets: [TopicPartition: Int64]) in
+            var delay = Duration.zero
+            for (task, cursors) in groups {
+                guard cursors.allSatisfy({ offsets[$0.partition] != nil }) else {
+                    delay = thread.retryBackoff
+                    continue
+                }
+                for cursor in cursors {
+                    // A committed offset can be beyond the end of a source topic that was recreated.
+                    cursor.endOffset = offsets[cursor.partition].map {
+                        min($0, cursor.endOffset ?? .max)
+                    }
+                }
+                task?.phase = .restoring
+                thread.emit(StreamsEvent.restoreStarted, for: cursors)
+            }
+            return delay
+        }
+        cluster.fetchEndOffsets(of: groups.flatMap(\.cursors).map(\.partition), then: done)
+    }
+
+    private func purgeRepartitionTopics() {
+        let offsets = lookups.purgeableOffsets
+        let done = completion(
+            of: .purge, action: "delete processed records from repartition topics"
+        ) {
+            (thread, starts: [TopicPartition: Int64]) in
+            thread.lookups.purgeableOffsets = thread.lookups.purgeableOffsets.filter {
+                starts[$0] ?? -1 < $1
+            }
+            return max(thread.options.repartitionPurgeInterval, thread.retryBackoff)
+        }
+        cluster.deleteRecords(before: offsets, then: done)
+    }
+
+    /// Reports tasks that do not start, and throws once a task has waited for the brokers for `task.timeout.ms`.
+    private func checkOpeningTasks() throws(ApplicationError) {
+        if let global, !global.hasMetadata, now - global.openTime >= .seconds(1) {
+            let known = Set(global.cursors.map(\.partition.topic.text))
+            let problem =
+                "Global topics \(global.task.topics.filter { !known.contains($0) }) are missing or unreachable."
+            guard now - global.openTime < options.missingTopicTimeout else {
+                throw ApplicationError(
+                    .missingTopics, "\(problem) Create them, and start the application again.")
+            }
+            log.warn(about: "global", problem)
+        }
+        for task in tasks where task.phase != .restoring && task.phase != .running {
+            guard now - task.openTime >= LookupSchedule.warningDelay else { continue }
+            let topics =
+                task.phase == .awaitingEndOffsets
+                ? task.cursors.map(\.partition.topic.text)
+                : context.inputTopics[task.id.subtopology] ?? []
+            let problem =
+                "Task \(task.id) cannot start, because the partitions or offsets of \(topics) are not available."
+                + (lookups.lastFailure.map { " The last error was: \($0)" } ?? "")
+            guard now - task.openTime < options.taskTimeout else {
+                throw ApplicationError(.timedOut, problem)
+            }
+            log.warn(about: "open", problem)
+        }
+        let restoring =
+            (global?.isLoaded == false ? global?.cursors ?? [] : [])
+            + tasks.filter { $0.role == .active }.flatMap(\.cursors)
+        let sum = restoring.reduce(Int64(0)) { $0 &+ ($1.position ?? 0) }
+        guard let behind = restoring.first(where: { $0.endOffset != nil && !$0.isCaughtUp }),
+            sum == lookups.restoreProgress.sum
+        else { return lookups.restoreProgress = (sum, now) }
+        guard now - lookups.restoreProgress.time >= LookupSchedule.warningDelay else { return }
+        log.warn(
+            about: "restore",
+            "Store \(behind.store) of task \(behind.task) is waiting at offset \(behind.position ?? 0) of "
+                + "\(behind.partition). The partition is unavailable or has an open transaction.")
+    }
+}

@@ -1,0 +1,215 @@
+internal import Client
+internal import Model
+internal import Ports
+internal import StreamsCore
+internal import StreamsState
+
+/// Processing and committing.
+extension StreamThread {
+    /// The time and the number of slices after which a turn ends, so that the loop can handle network events.
+    private static let turnTimeMax = Duration.milliseconds(10)
+    private static let turnSlicesMax = 256
+    private static let sliceSizeMax = 512
+
+    /// Passes the positions and lags of idle inputs to their tasks, which decide with them whether to wait (KIP-695).
+    func refreshInputs() throws {
+        inputs.refreshPositions()
+        for task in tasks {
+            for (input, buffer) in task.buffers.enumerated() {
+                guard let position = buffer.position else { continue }
+                try task.active?.add(
+                    [], toInput: input, position: position, lag: buffer.lag, now: wallTime)
+            }
+        }
+    }
+
+    /// Processes slices of the running tasks in rotation, until none can proceed or the turn is over.
+    func process(_ producer: ThreadProducer) throws {
+        guard !isPaused, !tasks.isEmpty,
+            !tasks.contains(where: { $0.phase == .running && isRevoked($0) })
+        else {
+            return
+        }
+        let start = runtime.loop.clock
+        var clock = start
+        var (idleTasks, slices) = (0, 0)
+        defer { metrics.processingTime += clock - start }
+        while idleTasks < tasks.count, !producer.hasBacklog {
+            nextTask = (nextTask + 1) % tasks.count
+            let task = tasks[nextTask]
+            guard let active = task.active, try processSlice(of: task, active, clock: &clock) else {
+                idleTasks += 1
+                continue
+            }
+            (idleTasks, slices) = (0, slices + 1)
+            if active.isCommitRequested || slices == Self.turnSlicesMax
+                || clock - start >= Self.turnTimeMax
+            {
+                wake()
+                break
+            }
+        }
+        for active in tasks.compactMap(\.active) where !producer.hasBacklog {
+            try active.advanceWallClock(to: wallTime)
+            guard let deadline = active.nextDeadline else { continue }
+            schedule(
+                at: now + .milliseconds(min(max(deadline.saturatingSubtract(wallTime), 1), 1000)))
+        }
+    }
+
+    /// Returns false if the task has nothing to do.
+    private func processSlice(of task: ManagedTask, _ active: StreamTask, clock: inout Instant)
+        throws -> Bool
+    {
+        let hasFed = try task.feed(active, options: context.settings.processing, now: wallTime)
+        let count = try active.process(limit: task.sliceSize, now: wallTime)
+        guard count > 0 else { return hasFed }
+        let start = clock
+        clock = runtime.loop.clock
+        if clock - start >= Self.turnTimeMax {
+            task.sliceSize = max(task.sliceSize / 4, 1)
+        } else if count == task.sliceSize {
+            task.sliceSize = min(count * 2, Self.sliceSizeMax)
+        }
+        task.endToEndLatency = .milliseconds(max(wallTime.saturatingSubtract(active.streamTime), 0))
+        return true
+    }
+
+    /// Passes undeliverable records to the production error handler, and throws the producer's failure.
+    func handleProducerResults(_ producer: ThreadProducer) throws {
+        producer.drainBacklog()
+        for (output, cause) in producer.takeRejections() {
+            let record = output.record
+            try tasks.first { $0.id == output.task }?.active?.handleProductionError(
+                cause,
+                record: FailedRecord(
+                    key: record.key, value: record.value, timestamp: record.timestamp,
+                    headers: record.headers),
+                origin: record.origin)
+            if commit.step == .flush { producer.driver.flush() }
+            wake()
+        }
+        if let failure = producer.failure { throw failure }
+    }
+
+    // MARK: Committing
+
+    func hasUncommittedWork(_ producer: ThreadProducer) -> Bool {
+        producer.hasOpenTransaction || !producer.isFlushed || cacheBudget.usedBytes > 0
+            || tasks.contains {
+                $0.phase == .running
+                    && ($0.active?.needsCommit == true || $0.state.uncommittedBytes > 0)
+            }
+    }
+
+    /// Starts a commit of all running tasks. They commit together, because they share one producer.
+    func beginCommitIfDue(_ producer: ThreadProducer) throws {
+        let running = tasks.filter { $0.phase == .running }
+        let isOverBudget =
+            tasks.reduce(0) { $0 + $1.state.uncommittedBytes } > options.uncommittedBytes
+            / threadCount
+        let isRequested = running.contains { $0.active?.isCommitRequested == true || isRevoked($0) }
+        guard now >= commit.nextCommit || isOverBudget || isRequested else {
+            return schedule(at: commit.nextCommit)
+        }
+        for task in tasks where task.phase != .running { try task.restorer.commit() }
+        try global?.task.commit()
+        guard hasUncommittedWork(producer) || isRequested else {
+            return commit.restartInterval(now: now)
+        }
+        for task in running { task.prepared = try task.active?.prepareCommit() }
+        commit.begin(now: now)
+        try advanceCommit(producer)
+    }
+
+    /// Applies the result of the current step, and performs the following ones.
+    func advanceCommit(_ producer: ThreadProducer) throws {
+        if let result = commitResult.take() {
+            guard let error = result.failure else {
+                commit.stepSucceeded(now: now)
+                return try advanceCommit(producer)
+            }
+            guard commit.stepFailed(error, now: now) else {
+                throw error.threadError(failingTo: "commit")
+            }
+            if now - commit.startTime >= .seconds(5) {
+                log.warn(about: "commit", "A commit is retried: \(error)")
+            }
+        }
+        if commit.step == .flush, producer.isFlushed { commit.stepSucceeded(now: now) }
+        switch commit.takeDueStep(now: now) {
+        case .flush:
+            producer.driver.flush()
+            wake()
+        case .commitOffsets:
+            guard !preparedOffsets.isEmpty else { return commitCompletion(producer)(nil) }
+            cluster.commit(preparedOffsets, as: member, then: commitCompletion(producer))
+        case .addOffsetsToTransaction:
+            do {
+                try producer.beginTransactionIfNeeded()
+            } catch {
+                throw error.threadError(failingTo: "begin a transaction")
+            }
+            producer.driver.perform(
+                .sendOffsets(preparedOffsets, member), then: commitCompletion(producer))
+        case .commitTransaction: producer.driver.perform(.commit, then: commitCompletion(producer))
+        case .commitStores: try commitStores(producer)
+        case nil:
+            // Records that have just left the backlog must not linger.
+            if commit.step == .flush { producer.driver.flush() }
+        }
+    }
+
+    private var member: ConsumerGroupMetadata {
+        ConsumerGroupMetadata(
+            groupID: Identifier(context.settings.applicationID),
+            memberID: context.memberID(ofThread: index),
+            epoch: membership?.epoch ?? 0)
+    }
+
+    private var preparedOffsets: [TopicPartition: CommittedOffset] {
+        var offsets: [TopicPartition: CommittedOffset] = [:]
+        for task in tasks {
+            for input in task.prepared ?? [] {
+                offsets[TopicPartition(Identifier(input.topic), task.id.partition)] =
+                    CommittedOffset(
+                        Offset(input.offset), metadata: input.metadata)
+            }
+        }
+        return offsets
+    }
+
+    /// Returns the callback of a step. It ignores a result that arrives after the thread has abandoned the commit.
+    private func commitCompletion(_ producer: ThreadProducer) -> (ClientError?) -> Void {
+        { [weak self, weak producer] error in
+            guard let self, let producer, producer === self.producer else { return }
+            commitResult = error.map(Result.failure) ?? .success(())
+            wake()
+        }
+    }
+
+    private func commitStores(_ producer: ThreadProducer) throws {
+        let endOffsets = producer.finishCommit()
+        for task in tasks {
+            guard let offsets = task.prepared.take() else { continue }
+            var changelogOffsets: [String: Int64] = [:]
+            for topic in task.subtopology.changelogTopics {
+                changelogOffsets[topic.name] =
+                    endOffsets[TopicPartition(Identifier(topic.name), task.id.partition)]
+            }
+            try task.active?.completeCommit(changelogOffsets: changelogOffsets)
+            task.committed = offsets
+            for input in offsets
+            where task.subtopology.repartitionSourceTopics.contains(where: {
+                $0.name == input.topic
+            }) {
+                lookups.purgeableOffsets[
+                    TopicPartition(Identifier(input.topic), task.id.partition)] = input.offset
+            }
+        }
+        metrics.commits += 1
+        metrics.commitTime += now - commit.startTime
+        recovery.committed()
+        commit.stepSucceeded(now: now)
+    }
+}

@@ -1,0 +1,240 @@
+internal import Client
+internal import Model
+internal import Ports
+internal import StreamsCore
+internal import StreamsState
+
+/// The life cycle of a thread's tasks: opening, restoring, starting and closing.
+extension StreamThread {
+    /// The uncommitted bytes at which a restoring task commits its stores.
+    var restoreBatchBytes: Int { min(options.uncommittedBytes / threadCount, 4 << 20) }
+
+    /// True if the thread has its assignment, and all its active tasks are running.
+    var isRunning: Bool {
+        guard phase == .running, let membership, global?.isLoaded != false else { return false }
+        return (membership.isGroupReady || !tasks.isEmpty)
+            && tasks.count == membership.assignment.count
+            && reconciledVersion == membership.version
+            && tasks.allSatisfy { $0.role != .active || $0.phase == .running }
+    }
+
+    /// Returns true if the task must be closed.
+    func isRevoked(_ task: ManagedTask) -> Bool {
+        phase == .stopping || task.needsReopening || membership?.assignment[task.id] != task.role
+    }
+
+    /// Closes the revoked tasks once they have committed, and opens the newly assigned ones.
+    func reconcile(_ producer: ThreadProducer) throws {
+        if global == nil, phase == .running { try openGlobalTask() }
+        let revoked = tasks.filter(isRevoked)
+        if revoked.contains(where: { $0.phase == .running }), hasUncommittedWork(producer) {
+            return
+        }
+        for task in revoked {
+            if task.phase != .running { try task.restorer.commit() }
+            try remove(task)
+        }
+        guard phase == .running, let membership else { return }
+        if reconciledVersion != membership.version {
+            reconciledVersion = membership.version
+            report(.reconciled(version: membership.version))
+            let list = membership.assignment.sorted { $0.key < $1.key }.map {
+                "\($0.key) (\($0.value))"
+            }
+            log.write(.info, "The assigned tasks are [\(list.joined(separator: ", "))].")
+        }
+        guard tasks.count < membership.assignment.count else { return }
+        for id in Set(membership.assignment.keys).subtracting(tasks.map(\.id)).sorted() {
+            try open(id, as: membership.assignment[id] ?? .standby)
+        }
+        tasks.sort { $0.id < $1.id }
+        assignChangelogs()
+    }
+
+    private func open(_ id: StreamTaskID, as role: TaskRole) throws {
+        guard let subtopology = context.plan.subtopology(id.subtopology) else {
+            throw ApplicationError(
+                .broker,
+                "The group assigned task \(id), which this topology lacks. All instances need the same topology."
+            )
+        }
+        guard let state = try states.open(id, stores: subtopology.stores) else {
+            if lookups.isWaitingLong(for: id, now: now) {
+                log.warn(about: "lock", "Task \(id) waits for another thread to close its state.")
+            }
+            return
+        }
+        lookups.waitingSince[id] = nil
+        let task = ManagedTask(
+            id: id, role: role, subtopology: subtopology, state: state,
+            uncommittedBytesMax: restoreBatchBytes, now: now)
+        tasks.append(task)
+        if role != .active { emit(StreamsEvent.standbyStarted, for: task.cursors) }
+    }
+
+    private func remove(_ task: ManagedTask) throws {
+        tasks.removeAll { $0 === task }
+        if task.phase == .running {
+            inputs.assign(tasks.flatMap(\.buffers))
+        } else {
+            assignChangelogs()
+        }
+        try close(task)
+    }
+
+    /// Closes a task and discards its uncommitted writes. The caller removes it from `tasks`.
+    func close(_ task: ManagedTask) throws {
+        closedTotals.add(task.totals)
+        if task.phase == .restoring {
+            emit(
+                task.role == .active
+                    ? StreamsEvent.restoreSuspended : StreamsEvent.standbySuspended,
+                for: task.cursors)
+        }
+        defer { states.release(task.id, now: now) }
+        try task.active?.close()
+    }
+
+    func emit(_ event: (ChangelogProgress) -> StreamsEvent, for cursors: [ChangelogCursor]) {
+        for cursor in cursors { options.onEvent(event(cursor.progress)) }
+    }
+
+    // MARK: Restoring
+
+    func assignChangelogs() {
+        changelogs.assign((global?.cursors ?? []) + tasks.flatMap(\.cursors))
+    }
+
+    /// Applies a limited amount of changelog records to the global, restoring and standby tasks.
+    func restore(isTick: Bool) throws {
+        let advanced = try changelogs.poll()
+        if !advanced.isEmpty { wake() }
+        for task in tasks where task.phase != .running {
+            if let cursor = task.cursors.first(where: \.isInvalid) {
+                log.write(.warning, Self.describeMismatch(of: cursor))
+                try remove(task)
+                try states.delete(task.id)
+                continue
+            }
+            let cursors = task.cursors.filter { cursor in advanced.contains { $0 === cursor } }
+            if task.role == .active {
+                if task.phase == .restoring { emit(StreamsEvent.batchRestored, for: cursors) }
+                continue
+            }
+            for cursor in isTick ? task.cursors : cursors where !cursor.isBounded {
+                // A replica that is behind must not make the local state appear invalid.
+                cursor.endOffset = changelogs.fetchedEndOffset(of: cursor).map {
+                    max($0, cursor.position ?? 0)
+                }
+            }
+            emit(StreamsEvent.standbyUpdated, for: cursors)
+        }
+        try updateGlobalTask(advanced: advanced)
+    }
+
+    private static func describeMismatch(of cursor: ChangelogCursor) -> String {
+        "Store \(cursor.store) of task \(cursor.task) is at offset \(cursor.position ?? 0), which topic "
+            + "\(cursor.partition.topic), partition \(cursor.partition.partition) does not have. The local state is "
+            + "deleted and restored."
+    }
+
+    /// Creates the processors of the active tasks that have restored their stores, and starts reading their inputs.
+    func startRestoredTasks(_ producer: ThreadProducer) throws {
+        guard global?.isLoaded != false, tasks.contains(where: \.isRestored) else { return }
+        for task in tasks where task.isRestored && !isRevoked(task) {
+            try task.restorer.commit()
+            emit(StreamsEvent.restoreCompleted, for: task.cursors)
+            task.buffers = try task.partitions.map { partition in
+                InputBuffer(
+                    partition,
+                    committed: task.committed.first { $0.topic == partition.topic.text }?.offset,
+                    reset: try context.plan.offsetReset(for: partition.topic.text)
+                        ?? options.offsetReset)
+            }
+            let active = StreamTask(
+                id: task.id, subtopology: task.subtopology, state: task.state,
+                options: context.settings.processing,
+                collector: TaskCollector(task: task.id, producer: producer))
+            active.onDrop = logDrop(in: task.id.description)
+            (task.active, task.phase, task.cursors) = (active, .running, [])
+            try active.start(
+                inputTopics: task.partitions.map(\.topic.text), committed: task.committed,
+                cacheBudget: options.cacheBytes > 0 ? cacheBudget : nil,
+                global: global?.task.stores, now: wallTime)
+        }
+        assignChangelogs()
+        inputs.assign(tasks.flatMap(\.buffers))
+    }
+
+    private func logDrop(in task: String) -> (DroppedRecord) -> Void {
+        { [log] record in
+            log.warn(
+                about: "drop \(record.processor ?? "")",
+                "Task \(task) dropped a record"
+                    + (record.processor.map { " in processor \($0)" } ?? "")
+                    + (record.input.map { " at \($0)" } ?? "") + ": \(record.reason)")
+        }
+    }
+
+    // MARK: Global state
+
+    private func openGlobalTask() throws {
+        guard let subtopology = context.plan.global,
+            let state = try states.open(states.globalID, stores: subtopology.stores)
+        else { return }
+        let task = try GlobalTask(
+            subtopology: subtopology, state: state, options: context.settings.processing,
+            now: wallTime)
+        task.onDrop = logDrop(in: "global")
+        global = ManagedGlobalTask(task, now: now)
+    }
+
+    private func updateGlobalTask(advanced: [ChangelogCursor]) throws {
+        guard let global else { return }
+        if let cursor = global.cursors.first(where: \.isInvalid) {
+            throw StreamsError(
+                kind: .state, taskID: states.globalID, processor: nil, input: nil,
+                cause: StateStoreError(.corrupt, Self.describeMismatch(of: cursor)))
+        }
+        guard !global.isLoaded else { return }
+        emit(
+            StreamsEvent.batchRestored,
+            for: advanced.filter { $0.task == states.globalID && $0.endOffset != nil })
+        guard global.hasMetadata, global.cursors.allSatisfy(\.isCaughtUp) else { return }
+        try global.task.commit()
+        global.isLoaded = true
+        emit(StreamsEvent.restoreCompleted, for: global.cursors)
+    }
+
+    /// Closes the global task. No active task may be running.
+    func closeGlobalTask() {
+        guard let task = global.take()?.task else { return }
+        assignChangelogs()
+        closedTotals.add(ProcessingTotals(task.counters))
+        do {
+            try task.close()
+        } catch {
+            log.write(.warning, "\(error)")
+        }
+        states.release(states.globalID, now: now)
+    }
+
+    // MARK: Metrics
+
+    func reportProgress() {
+        metrics.isRunning = isRunning
+        metrics.tasks = tasks.map(\.metrics)
+        metrics.totals = metrics.tasks.reduce(into: closedTotals) { $0.add($1.totals) }
+        if let global { metrics.totals.add(ProcessingTotals(global.task.counters)) }
+        metrics.bufferedInputBytes = inputs.bufferedBytes
+        metrics.cacheBytes = cacheBudget.usedBytes
+        metrics.uncommittedBytes = tasks.reduce(0) { $0 + $1.state.uncommittedBytes }
+        let byID = Dictionary(uniqueKeysWithValues: tasks.map { ($0.id, $0) })
+        let offsets = states.offsetSums.map { id, sum in
+            let ends = byID[id]?.cursors.map(\.endOffset) ?? [nil]
+            let end = ends.contains(nil) ? nil : ends.reduce(Int64(0)) { $0.saturatingAdd($1 ?? 0) }
+            return TaskOffsets(task: id, offset: sum, endOffset: end.map { max($0, sum) })
+        }
+        report(.progress(metrics, offsets))
+    }
+}

@@ -1,0 +1,281 @@
+internal import Client
+internal import Model
+internal import Ports
+internal import StreamsCore
+internal import StreamsState
+
+/// A message from a processing thread to its instance.
+enum ThreadReport: Sendable {
+    /// The thread runs only the tasks of the assignment with this version.
+    case reconciled(version: Int)
+    case tasksAbandoned
+    /// The thread has failed to commit, and opens no task before the next heartbeat has confirmed its assignment.
+    case needsHeartbeat
+    /// The periodic report, which also shows that the thread is not blocked.
+    case progress(ThreadMetrics, [TaskOffsets])
+    /// The thread has closed its tasks, and waits for `resume` or `stop`.
+    case failed(any Error)
+    case stopped
+}
+
+/// A processing thread: the driver of the tasks of one group member. It runs on an event loop of its own.
+///
+/// All work happens in `runTurn`. Network callbacks only store their results and call `wake`, so a callback never sees
+/// a task in the middle of a record or a commit.
+final class StreamThread {
+    /// The legal transitions are `running ⇄ failed`, and from both to `stopping → stopped`.
+    enum Phase { case running, failed, stopping, stopped }
+
+    /// The longest time between two turns.
+    private static let tickInterval = Duration.milliseconds(100)
+    private static let reportInterval = Duration.milliseconds(500)
+    private static let cleanupInterval = Duration.seconds(10)
+    /// The time for aborting a transaction or for delivering buffered records when the producer is closed.
+    private static let producerCloseTimeout = Duration.seconds(5)
+
+    let index: Int
+    let context: InstanceContext
+    let runtime: ClientRuntime
+    let log: ThrottledLog
+    let report: (ThreadReport) -> Void
+    let cluster: ClusterClient
+    let states: TaskStateTable
+    let cacheBudget = CacheBudget(limit: 0)
+    private(set) lazy var inputs = InputReader(
+        thread: index, settings: context.settings, runtime: runtime, log: log, wake: waker)
+    private(set) lazy var changelogs = ChangelogReader(
+        thread: index, settings: context.settings, runtime: runtime, wake: waker)
+    /// Nil from a failure until the thread recovers.
+    private(set) var producer: ThreadProducer?
+
+    private(set) var phase = Phase.running
+    /// The tasks in order of their IDs.
+    var tasks: [ManagedTask] = []
+    var global: ManagedGlobalTask?
+    /// The last heartbeat result, or nil while the thread is not a confirmed member of the group.
+    private(set) var membership: MembershipUpdate?
+    var reconciledVersion: Int?
+    var commit: CommitStateMachine
+    var commitResult: Result<Void, ClientError>?
+    var recovery: RecoveryPolicy
+    var lookups = LookupSchedule()
+    var metrics: ThreadMetrics
+    /// The totals of the tasks that have been closed.
+    var closedTotals = ProcessingTotals()
+    /// The index in `tasks` at which the next turn starts processing.
+    var nextTask = 0
+    /// The error of a callback, which the next turn handles.
+    var pendingError: (any Error)?
+    var isPaused = false { didSet { wake() } }
+    /// The number of threads that share the instance's memory limits.
+    var threadCount = 1 { didSet { cacheBudget.limit = options.cacheBytes / threadCount } }
+
+    private var timer: (id: TimerID, deadline: Instant)?
+    private var resumeTime = Instant.zero
+    private var nextTick = Instant.zero
+    private var nextReport = Instant.zero
+    private var nextCleanup = Instant.zero
+
+    init(
+        index: Int, context: InstanceContext, runtime: ClientRuntime,
+        report: @escaping (ThreadReport) -> Void
+    ) {
+        let settings = context.settings
+        self.index = index
+        self.context = context
+        self.runtime = runtime
+        self.report = report
+        log = ThrottledLog(
+            prefix: "\(settings.applicationID) thread \(index)", output: settings.log,
+            loop: runtime.loop)
+        cluster = ClusterClient(
+            settings.client("\(index)-admin"), groupID: settings.applicationID, runtime: runtime)
+        states = TaskStateTable(thread: index, context: context, log: log)
+        commit = CommitStateMachine(options: settings.runtime, now: runtime.loop.now)
+        recovery = RecoveryPolicy(timeout: settings.runtime.taskTimeout)
+        metrics = ThreadMetrics(index: index)
+        cacheBudget.limit = settings.runtime.cacheBytes
+        wake()
+    }
+
+    var options: RuntimeOptions { context.settings.runtime }
+    var now: Instant { runtime.loop.now }
+    var wallTime: Int64 { runtime.loop.wallTime.rawValue }
+
+    // MARK: Commands from the instance
+
+    func update(_ update: MembershipUpdate) {
+        membership = update
+        wake()
+    }
+
+    /// Closes all tasks without a commit, because the member has lost them.
+    func membershipLost() {
+        if phase != .stopped { abandonTasks()?.driver.close() }
+        report(.tasksAbandoned)
+        wake()
+    }
+
+    /// Restarts a failed thread.
+    func resume() {
+        guard phase == .failed else { return }
+        (phase, resumeTime, membership) = (.running, now + .seconds(1), nil)
+        report(.needsHeartbeat)
+    }
+
+    /// Commits and closes all tasks, and then reports `stopped`.
+    func stop() {
+        guard phase == .running || phase == .failed else { return }
+        phase = .stopping
+        wake()
+    }
+
+    // MARK: Turns
+
+    var waker: () -> Void { { [weak self] in self?.wake() } }
+
+    /// Runs a turn in the next iteration of the event loop, after it has handled network events.
+    func wake() { schedule(at: now) }
+
+    func schedule(at deadline: Instant) {
+        guard phase != .stopped, deadline < timer?.deadline ?? .distantFuture else { return }
+        if let timer { runtime.loop.cancelTimer(timer.id) }
+        timer = (
+            runtime.loop.scheduleTimer(at: deadline) { [weak self] in self?.runTurn() }, deadline
+        )
+    }
+
+    private func runTurn() {
+        timer = nil
+        let isTick = now >= nextTick
+        if isTick { nextTick = now + Self.tickInterval }
+        do {
+            if let error = pendingError.take() { throw error }
+            if phase == .stopping || (phase == .running && now >= resumeTime) {
+                try advance(isTick: isTick)
+            }
+        } catch {
+            handle(error)
+        }
+        if isTick { maintainStates() }
+        if now >= nextReport || metrics.isRunning != isRunning {
+            nextReport = now + Self.reportInterval
+            reportProgress()
+        }
+        if phase == .stopping, tasks.isEmpty { finishStopping() }
+        schedule(at: nextTick)
+    }
+
+    private func advance(isTick: Bool) throws {
+        if phase == .stopping, tasks.isEmpty { return }
+        let producer = producer ?? makeProducer()
+        try handleProducerResults(producer)
+        try restore(isTick: isTick)
+        try inputs.poll()
+        try advanceCommit(producer)
+        if commit.step == nil {
+            try reconcile(producer)
+            try startRestoredTasks(producer)
+            if isTick { try refreshInputs() }
+            try process(producer)
+            try handleProducerResults(producer)
+            try beginCommitIfDue(producer)
+        }
+        try startLookups(producer)
+        inputs.applyBackPressure(budget: options.inputBufferBytes / threadCount)
+    }
+
+    private func makeProducer() -> ThreadProducer {
+        let counts = PartitionCountCache(
+            cluster: cluster, loop: runtime.loop, settings: context.settings, wake: waker)
+        let new = ThreadProducer(
+            thread: index, context: context, runtime: runtime, partitionCounts: counts, wake: waker)
+        producer = new
+        return new
+    }
+
+    private func maintainStates() {
+        states.closeIdleStates(now: now)
+        guard now >= nextCleanup, isRunning else { return }
+        nextCleanup = now + Self.cleanupInterval
+        states.removeObsoleteDirectories(now: now)
+    }
+
+    // MARK: Failures
+
+    private func handle(_ error: any Error) {
+        let producer = abandonTasks()
+        metrics.recoveries += 1
+        var fatal: (any Error)? = error
+        do {
+            if try prepareRecovery(from: error) { fatal = nil }
+        } catch {
+            fatal = error
+        }
+        guard let fatal else {
+            // The next producer aborts the open transaction when it initializes.
+            if phase == .stopping { self.producer = producer } else { producer?.driver.close() }
+            log.write(.warning, "The tasks return to their last commit. \(error)")
+            return report(.needsHeartbeat)
+        }
+        closeGlobalTask()
+        if phase == .running { phase = .failed }
+        guard let producer, phase == .failed else {
+            self.producer = producer
+            return report(.failed(fatal))
+        }
+        producer.close(within: Self.producerCloseTimeout) { [report] in report(.failed(fatal)) }
+    }
+
+    /// Returns true if the thread can recover by itself, and deletes the state that the error shows to be corrupt.
+    private func prepareRecovery(from error: any Error) throws -> Bool {
+        if let error = error as? StreamsError, (error.cause as? StateStoreError)?.kind == .corrupt {
+            let isGlobal = error.taskID.subtopology < 0
+            // An active task can also have read a corrupt global store.
+            closeGlobalTask()
+            try states.delete(states.globalID)
+            if !isGlobal { try states.delete(error.taskID) }
+        } else if !(error is RecoverableError) {
+            return false
+        }
+        guard let backoff = recovery.failed(now: now) else {
+            throw ApplicationError(
+                .timedOut, "The thread has not committed within task.timeout.ms. \(error)")
+        }
+        resumeTime = now + backoff
+        return true
+    }
+
+    /// Closes all tasks without a commit, and returns the producer, which the caller must close.
+    private func abandonTasks() -> ThreadProducer? {
+        for task in tasks {
+            do {
+                try close(task)
+            } catch {
+                log.write(.warning, "\(error)")
+            }
+        }
+        (tasks, membership, reconciledVersion, commitResult) = ([], nil, nil, nil)
+        inputs.assign([])
+        assignChangelogs()
+        commit.restartInterval(now: now)
+        return producer.take()
+    }
+
+    private func finishStopping() {
+        do {
+            try global?.task.commit()
+        } catch {
+            report(.failed(error))
+        }
+        closeGlobalTask()
+        states.closeAll()
+        reportProgress()
+        phase = .stopped
+        inputs.close()
+        changelogs.close()
+        cluster.close()
+        guard let producer = producer.take() else { return report(.stopped) }
+        producer.close(within: Self.producerCloseTimeout) { [report] in report(.stopped) }
+    }
+}

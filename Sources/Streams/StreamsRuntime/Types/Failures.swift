@@ -1,0 +1,50 @@
+package import Client
+internal import Model
+internal import StreamsCore
+
+/// A failure after which a thread restarts its tasks from their last commit. Kafka's equivalents are
+/// `TaskMigratedException` and `TaskCorruptedException`.
+struct RecoverableError: Error, CustomStringConvertible {
+    let description: String
+
+    init(_ description: String) { self.description = description }
+}
+
+extension ClientError {
+    /// The error without its transaction wrapper.
+    var rootCause: ClientError {
+        switch self {
+        case .transactionAbortable(let cause), .transactionFatal(let cause): cause.rootCause
+        default: self
+        }
+    }
+
+    /// True if the same request can succeed later.
+    var isTransient: Bool {
+        switch self {
+        case .timedOut, .limitExceeded, .rejected(.unknownServerError, _): true
+        default: isRetriable
+        }
+    }
+
+    /// True if a new producer and a current member epoch can succeed: after a timeout, fencing or a lost transaction.
+    package var isRecoverable: Bool {
+        guard case .rejected(let code, _) = rootCause else {
+            return rootCause.isTransient || rootCause == .transactionAborted
+        }
+        return rootCause.isTransient || Self.fencingCodes.contains(code)
+    }
+
+    private static let fencingCodes: Set<ErrorCode> = [
+        .producerFenced, .invalidProducerEpoch, .invalidProducerIdMapping, .invalidTxnState,
+        .transactionAbortable, .unknownProducerId, .outOfOrderSequenceNumber, .unknownMemberId,
+        .illegalGeneration, .staleMemberEpoch, .fencedMemberEpoch, .rebalanceInProgress,
+        .groupIdNotFound,
+    ]
+
+    /// Returns the error for a thread whose `action`, such as "commit", has failed with this error.
+    func threadError(failingTo action: String) -> any Error {
+        let text = "Failed to \(action): \(rootCause)"
+        return isRecoverable ? RecoverableError(text) : ApplicationError(.broker, text)
+    }
+}

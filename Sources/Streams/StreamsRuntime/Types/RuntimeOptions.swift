@@ -1,0 +1,92 @@
+public import StreamsCore
+
+/// The guarantee that an application gives for each input record (`processing.guarantee`).
+public enum ProcessingGuarantee: Hashable, Sendable {
+    /// After a failure, the records since the last commit are processed again, and their results can be duplicated.
+    case atLeastOnce
+    /// Output, state and input offsets are committed in one transaction (`exactly_once_v2`, KIP-447).
+    case exactlyOnce
+}
+
+/// The reaction to an error that no error handler has skipped (KIP-671).
+public enum UncaughtErrorResponse: Hashable, Sendable {
+    /// Restarts the thread's tasks from their last commit, after a backoff.
+    case replaceThread
+    case stopInstance
+    /// Stops this instance, and requests through the group that all other instances stop.
+    case stopApplication
+}
+
+/// The address at which an instance serves remote queries (`application.server`).
+public struct HostInfo: Hashable, Comparable, Sendable, CustomStringConvertible {
+    public var host: String
+    public var port: UInt16
+
+    public init(host: String, port: UInt16) {
+        self.host = host
+        self.port = port
+    }
+
+    public var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
+
+    public static func < (a: Self, b: Self) -> Bool { (a.host, a.port) < (b.host, b.port) }
+}
+
+/// The settings that determine how an instance runs its tasks. Memory limits apply to the whole instance.
+///
+/// The closures run on the application's threads, so they must not block.
+public struct RuntimeOptions: Sendable {
+    public var guarantee = ProcessingGuarantee.atLeastOnce
+    /// The initial number of processing threads, from 1 to 1,000 (`num.stream.threads`).
+    public var threadCount = 1
+    /// The time between commits (`commit.interval.ms`). Nil means 30 seconds, or 100 milliseconds for exactly-once.
+    public var commitInterval: Duration?
+    /// The directory that contains one subdirectory per application ID (`state.dir`). Each instance needs its own.
+    public var stateDirectory = "/tmp/kafka-streams"
+    /// The time after which the local state of a task that runs elsewhere is deleted (`state.cleanup.delay.ms`).
+    public var stateCleanupDelay = Duration.seconds(600)
+    /// Whether the application starts although its topology no longer uses some of its earlier state.
+    public var allowsOrphanedState = false
+    /// The position in an input without a valid offset, unless its source has a policy (`auto.offset.reset`).
+    public var offsetReset = SourceOffsetReset.earliest
+    /// The replication factor of internal topics, or nil for the broker's default (`replication.factor`).
+    public var replicationFactor: Int16?
+    /// The time between deletions of processed records from repartition topics (`repartition.purge.interval.ms`).
+    public var repartitionPurgeInterval = Duration.seconds(30)
+
+    /// The bytes in the record caches (`statestore.cache.max.bytes`). Zero disables them.
+    public var cacheBytes = 10 << 20
+    /// The bytes of fetched input at which fetching pauses (`input.buffer.max.bytes`).
+    public var inputBufferBytes = 32 << 20
+    /// The bytes of uncommitted store writes that cause an early commit (`statestore.uncommitted.max.bytes`).
+    public var uncommittedBytes = 32 << 20
+    /// The bytes for the caches and write buffers of all persistent stores (`statestore.memory.max.bytes`).
+    public var storeMemoryBytes = 64 << 20
+
+    /// The address that other instances see in ``KeyLocation`` (`application.server`).
+    public var applicationServer: HostInfo?
+    /// The tags with which the broker can spread standby tasks (`client.tag.*`, KIP-708).
+    public var clientTags: [String: String] = [:]
+
+    /// The time for which a thread retries after broker failures without progress (`task.timeout.ms`).
+    public var taskTimeout = Duration.seconds(300)
+    /// The time for which a thread may be blocked before its tasks move to other threads (`max.poll.interval.ms`).
+    public var maxPollInterval = Duration.seconds(300)
+    /// The time for which the application waits for a missing source topic (`missing.topic.timeout.ms`).
+    public var missingTopicTimeout = Duration.seconds(30)
+
+    /// The handler of errors that stop a thread. The error is usually a `StreamsError` or an ``ApplicationError``.
+    public var uncaughtErrorHandler: @Sendable (any Error) -> UncaughtErrorResponse = { _ in
+        .stopInstance
+    }
+    /// The listener for state changes, restoration and standby updates (KIP-988).
+    public var onEvent: @Sendable (StreamsEvent) -> Void = { _ in }
+
+    public init() {}
+
+    package static let threadsMax = 1000
+
+    package var effectiveCommitInterval: Duration {
+        commitInterval ?? (guarantee == .exactlyOnce ? .milliseconds(100) : .seconds(30))
+    }
+}

@@ -1,0 +1,122 @@
+internal import Model
+internal import StreamsCore
+
+extension StreamsMetrics {
+    /// The metrics in Prometheus's text format. All names start with `martlet_streams_`, and a name that ends in
+    /// `_total` is a counter.
+    public var prometheusText: String {
+        var text = ""
+        for family in instanceFamilies + threadFamilies + taskFamilies where !family.samples.isEmpty
+        {
+            let name = "martlet_streams_\(family.name)"
+            text +=
+                "# HELP \(name) \(family.help)\n# TYPE \(name) \(name.hasSuffix("_total") ? "counter" : "gauge")\n"
+            // Application IDs, topics and stores have no characters that need escaping.
+            for (labels, value) in family.samples {
+                let pairs = ([("application", applicationID)] + labels).map { "\($0)=\"\($1)\"" }
+                text += "\(name){\(pairs.joined(separator: ","))} \(value)\n"
+            }
+        }
+        return text
+    }
+
+    private typealias Sample = (labels: [(String, String)], value: any CustomStringConvertible)
+    private typealias Family = (name: String, help: String, samples: [Sample])
+
+    private var instanceFamilies: [Family] {
+        [
+            ("state", "The life cycle state.", [([("state", state.rawValue)], 1)]),
+            ("threads", "Processing threads.", [([], threads.count)]),
+            ("uncaught_errors_total", "Errors that stopped a thread.", [([], uncaughtErrors)]),
+        ]
+            + backendStatistics.sorted { $0.key < $1.key }.map {
+                ("backend_\($0.key)", "A statistic of the persistent stores.", [([], $0.value)])
+            }
+    }
+
+    private var threadFamilies: [Family] {
+        func family(
+            _ name: String, _ help: String, _ value: (ThreadMetrics) -> any CustomStringConvertible
+        ) -> Family {
+            (name, help, threads.map { ([("thread", String($0.index))], value($0)) })
+        }
+        return [
+            family("processed_records_total", "Input records.") { $0.totals.processedRecords },
+            family("consumed_bytes_total", "Bytes in input keys and values.") {
+                $0.totals.consumedBytes
+            },
+            family("produced_records_total", "Output and changelog records.") {
+                $0.totals.producedRecords
+            },
+            family("produced_bytes_total", "Bytes in output keys and values.") {
+                $0.totals.producedBytes
+            },
+            family("dropped_records_total", "Late, invalid and skipped records.") {
+                $0.totals.droppedRecords
+            },
+            family("dead_letters_total", "Dead-letter records.") { $0.totals.deadLetters },
+            family("punctuations_total", "Punctuator calls.") { $0.totals.punctuations },
+            family("enforced_processing_total", "Records that did not wait for an input.") {
+                $0.totals.enforcedProcessing
+            },
+            family("restored_records_total", "Applied changelog records.") {
+                $0.totals.restoredRecords
+            },
+            family("processing_seconds_total", "Time in processors.") {
+                $0.processingTime / .seconds(1)
+            },
+            family("commits_total", "Successful commits.") { $0.commits },
+            family("commit_seconds_total", "Time in successful commits.") {
+                $0.commitTime / .seconds(1)
+            },
+            family("recoveries_total", "Restarts from the last commit.") { $0.recoveries },
+            family("input_buffer_bytes", "Fetched input that is not decoded yet.") {
+                $0.bufferedInputBytes
+            },
+            family("cache_bytes", "Memory in record caches.") { $0.cacheBytes },
+            family("uncommitted_bytes", "Memory in uncommitted store writes.") {
+                $0.uncommittedBytes
+            },
+        ]
+    }
+
+    private var taskFamilies: [Family] {
+        func family(_ name: String, _ help: String, _ samples: (TaskMetrics) -> [Sample]) -> Family
+        {
+            let all = tasks.flatMap { task in
+                samples(task).map {
+                    (
+                        [("task", task.id.description), ("role", task.role.rawValue)] + $0.labels,
+                        $0.value
+                    )
+                }
+            }
+            return (name, help, all)
+        }
+        return [
+            family("task_processed_records_total", "Input records.") {
+                [([], $0.totals.processedRecords)]
+            },
+            family("task_dropped_records_total", "Late, invalid and skipped records.") {
+                [([], $0.totals.droppedRecords)]
+            },
+            family("task_max_lateness_seconds", "The largest delay behind stream time.") {
+                [([], $0.maxLateness / .seconds(1))]
+            },
+            family("task_end_to_end_latency_seconds", "Wall-clock time minus stream time.") {
+                task in
+                task.endToEndLatency.map { [([], $0 / .seconds(1))] } ?? []
+            },
+            family("task_input_lag", "Unprocessed offsets.") { task in
+                task.inputLag.sorted { $0.key < $1.key }.map { ([("topic", $0.key)], $0.value) }
+            },
+            family("task_changelog_lag", "Changelog offsets that are not applied yet.") { task in
+                task.changelogs.compactMap { log in
+                    log.lag.map {
+                        ([("store", log.store), ("partition", String(log.partition))], $0)
+                    }
+                }
+            },
+        ]
+    }
+}

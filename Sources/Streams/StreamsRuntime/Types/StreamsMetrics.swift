@@ -1,0 +1,95 @@
+public import StreamsCore
+
+/// The totals of a task, a thread or an instance.
+public struct ProcessingTotals: Hashable, Sendable {
+    public var processedRecords = 0
+    public var consumedBytes = 0
+    /// Output, changelog and dead-letter records, including those of aborted transactions.
+    public var producedRecords = 0
+    public var producedBytes = 0
+    /// Records that were late or invalid, or that an error handler skipped.
+    public var droppedRecords = 0
+    public var deadLetters = 0
+    public var punctuations = 0
+    /// Records that were processed although another input of their task was empty.
+    public var enforcedProcessing = 0
+    public var restoredRecords = 0
+
+    mutating func add(_ other: ProcessingTotals) {
+        processedRecords += other.processedRecords
+        consumedBytes += other.consumedBytes
+        producedRecords += other.producedRecords
+        producedBytes += other.producedBytes
+        droppedRecords += other.droppedRecords
+        deadLetters += other.deadLetters
+        punctuations += other.punctuations
+        enforcedProcessing += other.enforcedProcessing
+        restoredRecords += other.restoredRecords
+    }
+}
+
+extension ProcessingTotals {
+    init(_ counters: TaskCounters) {
+        self.init(
+            processedRecords: counters.processedRecords, consumedBytes: counters.consumedBytes,
+            producedRecords: counters.producedRecords, producedBytes: counters.producedBytes,
+            droppedRecords: counters.droppedRecords, deadLetters: counters.deadLetters,
+            punctuations: counters.punctuations, enforcedProcessing: counters.enforcedProcessing)
+    }
+}
+
+/// The metrics of one task since it was opened.
+public struct TaskMetrics: Hashable, Sendable {
+    public let id: StreamTaskID
+    public let role: TaskRole
+    /// True if the task is active and has restored its stores.
+    public let isRunning: Bool
+    public let totals: ProcessingTotals
+    /// The number of unprocessed offsets by input topic. A topic whose lag is unknown is omitted.
+    public let inputLag: [String: Int64]
+    /// The changelogs that the task is restoring or, as a standby, following.
+    public let changelogs: [ChangelogProgress]
+    /// The wall-clock time minus the stream time when the task last processed records (KIP-613).
+    public let endToEndLatency: Duration?
+    /// The largest difference between stream time and the timestamp of a record.
+    public let maxLateness: Duration
+}
+
+/// The metrics of one processing thread since it started.
+public struct ThreadMetrics: Hashable, Sendable {
+    /// The thread's number, from 1.
+    public let index: Int
+    /// True if the thread has its assignment, and all its active tasks are running.
+    public internal(set) var isRunning = false
+    public internal(set) var tasks: [TaskMetrics] = []
+    /// The totals of all tasks, including those that have been closed.
+    public internal(set) var totals = ProcessingTotals()
+    public internal(set) var processingTime = Duration.zero
+    public internal(set) var commits = 0
+    public internal(set) var commitTime = Duration.zero
+    /// The number of times that the thread restarted its tasks from their last commit.
+    public internal(set) var recoveries = 0
+    public internal(set) var bufferedInputBytes = 0
+    public internal(set) var cacheBytes = 0
+    public internal(set) var uncommittedBytes = 0
+}
+
+/// A snapshot of the metrics of an instance (KIP-444). Each thread updates its part twice per second.
+public struct StreamsMetrics: Hashable, Sendable {
+    public let applicationID: String
+    public internal(set) var state = ApplicationState.created
+    /// The threads in order of their index.
+    public internal(set) var threads: [ThreadMetrics] = []
+    /// The number of errors that reached the uncaught error handler.
+    public internal(set) var uncaughtErrors = 0
+    /// The statistics of the persistent stores, by name.
+    public internal(set) var backendStatistics: [String: Int64] = [:]
+
+    /// The sums over all threads.
+    public var totals: ProcessingTotals {
+        threads.reduce(into: ProcessingTotals()) { $0.add($1.totals) }
+    }
+
+    /// The tasks of all threads.
+    public var tasks: [TaskMetrics] { threads.flatMap(\.tasks).sorted { $0.id < $1.id } }
+}

@@ -1,0 +1,38 @@
+package import StreamsCore
+
+/// The role in which a thread runs a task.
+public enum TaskRole: String, Hashable, Sendable {
+    case active
+    case standby
+    /// A standby that becomes active once it has caught up (KIP-441).
+    case warmup
+}
+
+/// The tasks of one group member.
+package typealias TaskAssignment = [StreamTaskID: TaskRole]
+
+/// The input partitions of the tasks that run at one `application.server` address.
+public struct HostAssignment: Hashable, Sendable {
+    public let host: HostInfo
+    /// The partitions of active tasks, by topic.
+    public package(set) var activePartitions: [String: Set<Int32>] = [:]
+    /// The partitions of standby tasks, by topic.
+    public package(set) var standbyPartitions: [String: Set<Int32>] = [:]
+}
+
+/// The result of a successful heartbeat, for the member's thread.
+package struct MembershipUpdate: Hashable, Sendable {
+    package var epoch: Int32
+    package var assignment: TaskAssignment
+    /// A number that increases with each change of `assignment`.
+    package var version: Int
+    /// False while the coordinator cannot assign tasks yet, for example because topics are missing.
+    package var isGroupReady: Bool
+}
+
+/// The sums of a task's changelog offsets, from which an assignor computes its lag.
+package struct TaskOffsets: Hashable, Sendable {
+    package let task: StreamTaskID
+    package let offset: Int64
+    package let endOffset: Int64?
+}

@@ -1,0 +1,222 @@
+"""The tests of MartletStreams that run against both Martlet and Apache Kafka, and the process that they control.
+
+The topologies and commands are in Tests/Streams/StreamsScenarios.
+"""
+
+import collections
+import os
+import queue
+import re
+import signal
+import subprocess
+import tempfile
+import threading
+import time
+
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+from swift_client import program
+
+TIMEOUT = 120
+SETTINGS = {
+    "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
+    "group.streams.initial.rebalance.delay.ms": 0, "group.streams.assignment.interval.ms": 0,
+    "group.streams.heartbeat.interval.ms": 500, "group.streams.min.heartbeat.interval.ms": 500,
+    "group.streams.min.session.timeout.ms": 1000, "auto.create.topics.enable": "false"}
+SINGLE_NODE = {**SETTINGS, "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1}
+
+
+def wait_for(condition, describe=lambda: ""):
+    deadline = time.monotonic() + TIMEOUT
+    while not (result := condition()):
+        if time.monotonic() > deadline:
+            raise AssertionError(f"The condition was not met within {TIMEOUT} s. {describe()}")
+        time.sleep(0.1)
+    return result
+
+
+class Instance:
+    """A process of StreamsScenarios."""
+
+    def __init__(self, scenario, properties):
+        self.scenario, self.properties = scenario, properties
+        self.start()
+
+    def start(self, **changes):
+        self.properties.update({key.replace("_", "."): value for key, value in changes.items()})
+        self.lines, self.responses = [], queue.Queue()
+        self.process = subprocess.Popen(
+            [program("StreamsScenarios"), self.scenario, *(f"{key}={value}" for key, value in self.properties.items())],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+            env={**os.environ, "SWIFT_BACKTRACE": "enable=no"})
+        self.reader = threading.Thread(target=self.read, daemon=True)
+        self.reader.start()
+
+    def read(self):
+        for line in self.process.stdout:
+            if line.startswith("response "):
+                self.responses.put(line[len("response "):].strip())
+            else:
+                self.lines.append(line.rstrip("\n"))
+
+    @property
+    def output(self):
+        return "\n".join(self.lines)
+
+    def ask(self, command):
+        self.process.stdin.write(command + "\n")
+        self.process.stdin.flush()
+        return self.responses.get(timeout=TIMEOUT)
+
+    def wait_response(self, command, expected):
+        wait_for(lambda: self.ask(command) == expected, lambda: f"{command}: {self.ask(command)}\n{self.output}")
+
+    def wait_line(self, text):
+        wait_for(lambda: text in self.output or not self.reader.is_alive(), lambda: self.output)
+        assert text in self.output, self.output
+
+    def metric(self, name, label=""):
+        """Returns the values of the series of a metric whose labels contain `label`."""
+        return [float(line.split()[-1]) for line in self.ask("metrics").split("|")
+                if line.startswith(f"martlet_streams_{name}{{") and label in line]
+
+    def wait_tasks(self, count, role="active"):
+        wait_for(lambda: self.metric("state", "running") and len(self.metric("task_processed_records_total", role)) == count,
+                 lambda: self.output)
+
+    def wait_exit(self):
+        wait_for(lambda: self.process.poll() is not None, lambda: self.output)
+        self.reader.join()
+        self.process.stdin.close()
+        self.process.stdout.close()
+        return self.process.returncode
+
+    def stop(self):
+        self.process.send_signal(signal.SIGTERM)
+        assert self.wait_exit() == 0, self.output
+
+    def kill(self):
+        self.process.kill()
+        self.wait_exit()
+
+
+class ApplicationCase:
+    """A mixin for a test case that has a running `cluster`. Each test is an application with its own topics."""
+
+    def setUp(self):
+        self.name = self.id().split(".")[-1][5:45]
+        self.directory = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-streams-"))
+        self.producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "log_level": 0})
+        self.count = 0
+
+    def create(self, *suffixes, partitions=2):
+        for suffix in suffixes:
+            self.cluster.create_topic(f"{self.name}-{suffix}", partitions)
+
+    def start(self, scenario, **properties):
+        self.count += 1
+        instance = Instance(scenario, {
+            "application.id": self.name, "bootstrap.servers": self.cluster.bootstrap, "commit.interval.ms": 100,
+            "state.dir": os.path.join(self.directory, str(self.count)),
+            **{key.replace("_", "."): value for key, value in properties.items()}})
+        self.addCleanup(instance.kill)
+        return instance
+
+    def send(self, *values, topic="in", key="k", **more):
+        for value in values:
+            self.producer.produce(f"{self.name}-{topic}", key=key, value=value, **more)
+        self.assertEqual(self.producer.flush(TIMEOUT), 0)
+
+    def read(self, count, topic="out", partitions=2):
+        """Returns the first `count` committed records of a topic, and any others that have arrived by then."""
+        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "reader", "log_level": 0,
+                             "enable.auto.commit": False, "isolation.level": "read_committed"})
+        records = []
+
+        def has_all():
+            records.extend(record for record in consumer.consume(10000, 0.2) if not record.error())
+            return len(records) >= count
+
+        try:
+            consumer.assign([TopicPartition(f"{self.name}-{topic}", number, 0) for number in range(partitions)])
+            wait_for(has_all, lambda: f"{len(records)} of {count} records arrived.")
+            has_all()
+        finally:
+            consumer.close()
+        return records
+
+    def values(self, count, **more):
+        return [record.value().decode() for record in self.read(count, **more)]
+
+    def assert_exact_counts(self, expected):
+        seen = collections.defaultdict(list)
+        for record in self.read(sum(expected.values())):
+            seen[record.key().decode()].append(int(record.value()))
+        self.assertEqual(dict(seen), {word: list(range(1, count + 1)) for word, count in expected.items()})
+
+    def assert_fails(self, instance, *texts):
+        self.assertEqual(instance.wait_exit(), 1, instance.output)
+        for text in texts:
+            self.assertIn(text, ("\n" + instance.output).partition("\nfailed ")[2])
+
+
+class Scenarios(ApplicationCase):
+    def test_counts_continue_after_a_restart_and_a_clean_up(self):
+        self.create("in", "out")
+        self.send("a b a")
+        instance = self.start("count")
+        instance.wait_response("get counts a", "ok 2")
+        self.assertEqual(instance.ask("cancel"), "ok")
+        self.assertEqual(instance.wait_exit(), 0, instance.output)
+        self.send("a c")
+        instance.start(test_clean="true")
+        self.assert_exact_counts({"a": 3, "b": 1, "c": 1})
+        self.assertEqual(instance.ask("range counts b"), "ok b=1 c=1")
+        wait_for(lambda: instance.metric("restored_records_total") == [3])
+        instance.stop()
+        self.assertNotIn("warning", instance.output)
+
+    def test_a_killed_exactly_once_instance_regains_its_tasks_at_once(self):
+        self.create("in", "out")
+        instance = self.start("count", processing_guarantee="exactly_once_v2")
+        for round in 1, 2:
+            self.send(*["a b c d"] * 100)
+            instance.wait_response("get counts d", f"ok {100 * round}")
+            self.send("e")
+            instance.kill()
+            instance.start()
+        self.assert_exact_counts({"a": 200, "b": 200, "c": 200, "d": 200, "e": 2})
+
+    def test_tasks_move_between_threads_and_instances(self):
+        self.create("in", "out")
+        first = self.start("count", processing_guarantee="exactly_once_v2", application_server="first:1")
+        first.wait_tasks(4)
+        self.send("a b c d")
+        self.assertEqual(first.ask("add-thread"), "ok 2")
+        wait_for(lambda: re.search(r"thread 2: The assigned tasks are \[\d", first.output), lambda: first.output)
+        self.send("a b c d")
+        self.assertEqual(first.ask("remove-thread"), "ok 2")
+        second = self.start("count", processing_guarantee="exactly_once_v2", application_server="second:2")
+        first.wait_tasks(2)
+        second.wait_tasks(2)
+        self.send("a b c d")
+        self.assert_exact_counts(dict.fromkeys("abcd", 3))
+        for word in "abcd":
+            hosts = {"first:1": (first, second), "second:2": (second, first)}
+
+            def is_routed():
+                owner, other = hosts.get(first.ask(f"locate counts {word}").split()[2], (None, None))
+                return (owner and owner.ask(f"get counts {word}") == "ok 3"
+                        and other.ask(f"get counts {word}").startswith("error notPresent"))
+
+            wait_for(is_routed)
+        second.stop()
+        first.wait_tasks(4)
+
+    def test_missing_source_topics_stop_the_instance(self):
+        self.assert_fails(self.start("count", missing_topic_timeout_ms=1000), f"{self.name}-in", "Create the topics")
+
+    def test_wrongly_partitioned_topics_stop_the_instance(self):
+        self.create("in", "global")
+        self.create("other", partitions=3)
+        self.assert_fails(self.start("merge"), f"{self.name}-other", "Repartition one of the inputs")

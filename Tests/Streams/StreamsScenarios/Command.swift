@@ -1,0 +1,85 @@
+import MartletStreams
+import Platform
+
+/// The commands with which a test controls and queries the application. Each is one line of words.
+enum Command {
+    static func serve(_ application: StreamsApplication, cancel: @escaping @Sendable () -> Void)
+        throws
+    {
+        let (lines, input) = AsyncStream.makeStream(of: String.self)
+        try SystemThread(name: "commands") {
+            while let line = readLine() { input.yield(line) }
+        }.detach()
+        Task.detached {
+            for await line in lines {
+                let words = line.split(separator: " ").map(String.init)
+                if words == ["cancel"] { cancel() }
+                do {
+                    emit("response ok \(try await perform(words, on: application))")
+                } catch {
+                    emit(
+                        "response error \((error as? QueryError).map { "\($0.kind) " } ?? "")\(error)"
+                    )
+                }
+            }
+        }
+    }
+
+    private static func perform(_ words: [String], on application: StreamsApplication) async throws
+        -> String
+    {
+        switch words.first {
+        case "cancel": break
+        case "pause": application.pause()
+        case "resume": application.resume()
+        case "stay": application.shutDown(CloseOptions(leavesGroup: false))
+        case "add-thread": return String(try await application.addThread())
+        case "remove-thread": return String(try await application.removeThread())
+        case "metrics":
+            return application.metrics.prometheusText.split(separator: "\n").joined(separator: "|")
+        default: return try await query(words, on: application)
+        }
+        return ""
+    }
+
+    /// Performs `VERB STORE KEY [stale | TOPIC:PARTITION:OFFSET]`. The key of a range is its lower bound.
+    private static func query(_ words: [String], on application: StreamsApplication) async throws
+        -> String
+    {
+        guard words.count >= 3 else { throw ScenarioError("Unknown command \(words).") }
+        let (name, key) = (words[1], words[2])
+        var options = QueryOptions(allowsStaleReads: words.last == "stale")
+        let bound = words.last?.split(separator: ":") ?? []
+        if bound.count == 3, let partition = Int32(bound[1]), let offset = Int64(bound[2]) {
+            options.positionBound = [
+                InputPosition(topic: String(bound[0]), partition: partition, offset: offset)
+            ]
+        }
+        func store<Store>(_ type: Store.Type) throws -> StoreQuery<Store> {
+            try application.store(named: name, as: type, options: options)
+        }
+        func list(_ items: [String]) -> String { items.sorted().joined(separator: " ") }
+        switch words[0] {
+        case "get":
+            return "\(try await store(KeyValueStore<String, Int64>.self).get(key).value ?? 0)"
+        case "range":
+            let results = try await store(KeyValueStore<String, Int64>.self).range(from: key)
+            return list(results.flatMap(\.value).map { "\($0.key)=\($0.value)" })
+        case "locate":
+            let location = try store(KeyValueStore<String, Int64>.self).locate(key)
+            return
+                "\(location.partition) \(location.activeHost?.description ?? "-") \(location.standbyHosts)"
+        case "windows":
+            let windows = try await store(WindowStore<String, Int64>.self).fetch(key).value
+            return list(windows.map { "\($0.key.window.start)=\($0.value)" })
+        case "sessions":
+            let sessions = try await store(SessionStore<String, Int64>.self).findSessions(key).value
+            return list(sessions.map { "\($0.key.window.start)=\($0.value)" })
+        case "versions":
+            let versions = try await store(VersionedStore<String, Int64>.self).versions(of: key)
+                .value
+            return list(versions.map { "\($0.timestamp)=\($0.value)" })
+        default: throw ScenarioError("Unknown command \(words).")
+        }
+    }
+}

@@ -1,0 +1,79 @@
+import Bytes
+import MartletStreams
+import Platform
+
+/// The application that the process tests of MartletStreams run.
+///
+///     StreamsScenarios SCENARIO [PROPERTY=VALUE]...
+///
+/// `Scenario.all` lists the scenarios. Properties that start with `test.` go to the scenario. The program prints one
+/// line per event, and responds to each `Command` on standard input with `response ok` or `response error`.
+/// SIGTERM shuts it down. The exit status is 1 after a failure.
+@main
+enum StreamsScenarios {
+    static func main() async {
+        do {
+            try await run(Array(CommandLine.arguments.dropFirst()))
+        } catch {
+            emit("failed \(error)")
+            HostProcess.exit(1)
+        }
+    }
+
+    private static func run(_ arguments: [String]) async throws {
+        guard let makeTopology = arguments.first.flatMap({ Scenario.all[$0] }) else {
+            throw ScenarioError("The first argument must be one of \(Scenario.all.keys.sorted()).")
+        }
+        var properties: [String: String] = [:]
+        for argument in arguments.dropFirst() {
+            let parts = argument.split(
+                separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+            properties[String(parts[0])] = parts.dropFirst().joined()
+        }
+        var configuration = try StreamsConfiguration(
+            properties: properties.filter { !$0.key.hasPrefix("test.") })
+        configuration.log = { emit("\($0) \($1)") }
+        configuration.runtime.onEvent = report
+        let responses: [String: UncaughtErrorResponse] = [
+            "replace": .replaceThread, "application": .stopApplication,
+        ]
+        let response = responses[properties["test.uncaught"] ?? ""] ?? .stopInstance
+        configuration.runtime.uncaughtErrorHandler = { _ in response }
+        if properties["test.production.handler"] == "resume" {
+            configuration.processing.productionErrorHandler = .resume
+        }
+        let application = try StreamsApplication(
+            makeTopology(properties), configuration: configuration)
+        if properties["test.clean"] == "true" { try application.cleanUp() }
+        try application.shutDownOnSignals()
+        let running = Task.detached { try await application.run() }
+        try Command.serve(application, cancel: running.cancel)
+        try await running.value
+    }
+
+    @Sendable private static func report(_ event: StreamsEvent) {
+        switch event {
+        case .stateChanged(_, let state): emit("state \(state)")
+        case .restoreCompleted(let progress):
+            emit("restored \(progress.task) \(progress.store) \(progress.restoredRecords)")
+        case .standbyStarted(let progress): emit("standby \(progress.task) \(progress.store)")
+        case .restoreStarted, .batchRestored, .restoreSuspended, .standbyUpdated, .standbySuspended:
+            break
+        }
+    }
+}
+
+struct ScenarioError: Error, CustomStringConvertible {
+    let description: String
+
+    init(_ description: String) { self.description = description }
+}
+
+/// Writes a line to standard output without buffering. The program ends if the test has closed the pipe.
+func emit(_ line: String) {
+    do {
+        try StandardStreams.write(SharedBytes(utf8: line + "\n"))
+    } catch {
+        HostProcess.exit(2)
+    }
+}
