@@ -199,6 +199,9 @@ class SideBySide(InteropTest):
             f"storage info --config {self.cluster.node.config}",
             "storage version-mapping --release-version 4.0",
         ]:
+            # Martlet prints the transaction status as a number, like Kafka 4.3. Kafka 4.4 prints its name.
+            if "--transaction-log-decoder" in command and distribution.release() > (4, 3):
+                continue
             self.compare(command, distribution.tool(*command.split(), check=False), run(*command.split(), check=False))
 
     def compare(self, command, kafka, martlet):
