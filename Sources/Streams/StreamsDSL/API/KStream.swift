@@ -188,7 +188,7 @@ public struct KStream<Key, Value> {
 
     // MARK: Topics and tables
 
-    /// Writes the stream to a topic, which must exist. Without a partitioner, the hash of the key selects the partition.
+    /// Writes the stream to a topic, which must exist. By default, the hash of the key selects the partition.
     public func to(
         _ topic: String, key: Serde<Key>? = nil, value: Serde<Value>? = nil,
         partitioner: StreamPartitioner<Key, Value>? = nil, named: String? = nil

@@ -70,6 +70,7 @@ private final class SessionProcessor<Key, Value, Aggregate> {
         self.sendsOldValues = sendsOldValues
         storeName = spec.name
         store = try context.store(named: spec.name)
+        store.extendRetentionWhenCached()
         throttle = EmitThrottle(context)
         firstPendingEnd = max(context[metadata: spec.name] ?? 0, 0)
         guard kind.emit == .onUpdate else {

@@ -77,6 +77,7 @@ final class TimeWindowProcessor<Key, Value, Aggregate> {
         self.context = context
         self.storeName = storeName
         store = try context.store(named: storeName)
+        store.extendRetentionWhenCached()
         throttle = EmitThrottle(context)
         guard kind.emit == .onWindowClose else {
             forwarder = UpdateForwarder(

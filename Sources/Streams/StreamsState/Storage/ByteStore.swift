@@ -21,6 +21,11 @@ package final class ByteStore {
     var isClosed = false
     /// Windows and sessions from this time on are not deleted, even after they have expired.
     var retainedFrom = Int64.max
+    /// True if the processors can read expired entries for one more retention period while the store has a cache.
+    /// Kafka's cache returns expired entries until it evicts them, which affects the results for late records.
+    var extendsRetentionWhenCached = false
+    /// The latest session end that has left the cache.
+    private var flushedTime: Int64 = -1
     /// The first segment that this instance has not deleted.
     private var firstSegment: Int32 = 0
     private let kind: StoreConfiguration.Kind
@@ -76,6 +81,13 @@ package final class ByteStore {
 
     func observedTime(committedOnly: Bool) -> Int64 {
         committedOnly ? committedMetadata.observedTime : metadata.observedTime
+    }
+
+    /// Returns the earliest time of a window or a session that can be read.
+    func firstReadableTime(committedOnly: Bool) -> Int64 {
+        let live = segments.firstLiveTime(observedTime: observedTime(committedOnly: committedOnly))
+        guard extendsRetentionWhenCached, cache != nil, !committedOnly else { return live }
+        return max(live.saturatingSubtract(segments.retention), 0)
     }
 
     func checkOpen() throws(StateStoreError) {
@@ -143,6 +155,8 @@ package final class ByteStore {
         try cache.flush { key, value, recordContext in
             context.record = recordContext
             guard let flushListener else { return try writeThrough(value, for: key) }
+            // As in Kafka, the deletion of an expired session is neither logged nor forwarded.
+            if value == nil, isExpiredSession(key) { return keyspace.set(nil, for: key) }
             let needsOld = value == nil || flushListener.needsOldValues
             let old = needsOld ? try keyspace.value(for: key) : nil
             // An entry that was created and deleted within the cache never existed for downstream processors.
@@ -157,8 +171,14 @@ package final class ByteStore {
         if case .session = kind { true } else { false }
     }
 
+    private func isExpiredSession(_ key: [UInt8]) -> Bool {
+        guard isSession, let end = SegmentedKey.decode(key)?.time else { return false }
+        return end < segments.firstLiveTime(observedTime: flushedTime)
+    }
+
     private func writeThrough(_ value: StoredValue?, for key: [UInt8]) throws {
         keyspace.set(value, for: key)
+        if isSession { flushedTime = max(flushedTime, SegmentedKey.decode(key)?.time ?? -1) }
         guard loggedTopic != nil else { return }
         if case .keyValue = kind { return try log(key, value) }
         guard let decoded = SegmentedKey.decode(key) else { throw keyspace.corruption }
@@ -229,7 +249,7 @@ package final class ByteStore {
         switch kind {
         case .keyValue, .versioned: break
         case .window, .session:
-            let live = segments.firstLiveTime(observedTime: metadata.observedTime)
+            let live = firstReadableTime(committedOnly: false)
             let first = segments.segment(of: min(live, retainedFrom))
             guard first > firstSegment else { return }
             firstSegment = first

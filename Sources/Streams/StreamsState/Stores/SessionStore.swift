@@ -70,6 +70,9 @@ public final class SessionStore<Key, Value> {
         try access.retainedEntries(times: ends).map { try codec.entry(session($0), $1) }
     }
 
+    /// See `ByteStore.extendsRetentionWhenCached`.
+    package func extendRetentionWhenCached() { access.store.extendsRetentionWhenCached = true }
+
     /// See `KeyValueStore.setFlushListener`.
     package func setFlushListener(
         sendOldValues: Bool,

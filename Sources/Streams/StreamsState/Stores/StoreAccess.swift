@@ -39,7 +39,7 @@ package struct StoreAccess {
 
     /// Returns a window or a session, unless it has expired.
     func value(for key: SegmentedKey) throws(StateStoreError) -> StoredValue? {
-        guard key.time >= store.segments.firstLiveTime(observedTime: observedTime) else {
+        guard key.time >= store.firstReadableTime(committedOnly: isCommittedOnly) else {
             return nil
         }
         return try value(for: key.encoded(in: store.segments))
@@ -52,7 +52,7 @@ package struct StoreAccess {
         reversed: Bool,
         decode: @escaping (SegmentedKey, StoredValue) throws -> Element?
     ) -> StoreIterator<Element> {
-        let first = max(times.lower, store.segments.firstLiveTime(observedTime: observedTime))
+        let first = max(times.lower, store.firstReadableTime(committedOnly: isCommittedOnly))
         let last = min(times.upper, observedTime)
         let ranges = first <= last ? segmentRanges(keys: keys, times: first...last) : []
         return StoreIterator(ByteCursor(self, ranges: ranges, reversed: reversed)) {
@@ -80,7 +80,7 @@ package struct StoreAccess {
         return entries.sorted { ($0.0.time, $0.0.suffix) < ($1.0.time, $1.0.suffix) }
     }
 
-    /// Returns one range per segment. There are at most three, because a segment covers half the retention period.
+    /// Returns one range per segment. There are at most five, because a segment covers half the retention period.
     private func segmentRanges(keys: (lower: [UInt8]?, upper: [UInt8]?), times: ClosedRange<Int64>)
         -> [ByteRange]
     {

@@ -96,6 +96,9 @@ public final class WindowStore<Key, Value> {
         }
     }
 
+    /// See `ByteStore.extendsRetentionWhenCached`.
+    package func extendRetentionWhenCached() { access.store.extendsRetentionWhenCached = true }
+
     /// See `KeyValueStore.setFlushListener`.
     package func setFlushListener(
         sendOldValues: Bool,
