@@ -184,7 +184,8 @@ public class StreamsInterpreter {
         JsonNode store = operator.path("store");
         Materialized result = Materialized.with(null, null);
         if (store.has("history")) {
-            result = Materialized.as(Stores.persistentVersionedKeyValueStore(text(store, "name"), time(store, "history")));
+            result = Materialized.as(Stores.persistentVersionedKeyValueStore(text(store, "name"), time(store,
+                "history")));
         } else if (store.has("name")) {
             result = Materialized.as(text(store, "name"));
         }
@@ -203,7 +204,8 @@ public class StreamsInterpreter {
                 ? builder.stream(Pattern.compile(topic + "x?"), consumed) : builder.stream(topic, consumed);
             case "table" -> builder.table(topic, consumed, store(op, TEXT));
             case "globalTable" -> builder.globalTable(topic, consumed, store(op, TEXT));
-            default -> input(op, 0) instanceof KStream ? applyToStream(op, input(op, 0)) : applyToTable(op, input(op, 0));
+            default -> input(op, 0) instanceof KStream
+                ? applyToStream(op, input(op, 0)) : applyToTable(op, input(op, 0));
         };
     }
 
@@ -228,7 +230,8 @@ public class StreamsInterpreter {
             case "merge": return stream.merge(input(op, 1), named);
             case "split": return split(op, stream);
             case "repartition": return stream.repartition(
-                name == null ? Repartitioned.as(null) : Repartitioned.<String, String>as(name).withNumberOfPartitions(1));
+                name == null
+                    ? Repartitioned.as(null) : Repartitioned.<String, String>as(name).withNumberOfPartitions(1));
             case "process", "processValues": return process(op, stream);
             case "toTable": return stream.toTable(named, store(op, TEXT));
             case "aggregate", "windowAggregate": return aggregate(op, group(op, stream, ""));
@@ -262,7 +265,8 @@ public class StreamsInterpreter {
         if (text(op, "op").equals("process")) {
             ProcessorSupplier<String, String, String, String> supplier = () -> new ContextualProcessor<>() {
                 public void process(Record<String, String> record) {
-                    context().forward(record.withValue(swap.apply(context(), KeyValue.pair(record.key(), record.value())))
+                    context().forward(record.withValue(swap.apply(context(), KeyValue.pair(record.key(),
+                        record.value())))
                         .withKey(newKey(record.value())).withTimestamp(record.timestamp() + 1));
                 }
             };
@@ -273,7 +277,8 @@ public class StreamsInterpreter {
                 context().forward(record.withValue(swap.apply(context(), KeyValue.pair(record.key(), record.value()))));
             }
         };
-        return op.has("name") ? stream.processValues(supplier, named(op), store) : stream.processValues(supplier, store);
+        return op.has("name")
+            ? stream.processValues(supplier, named(op), store) : stream.processValues(supplier, store);
     }
 
     static KGroupedStream<String, String> group(JsonNode op, KStream<String, String> stream, String suffix) {
@@ -293,7 +298,9 @@ public class StreamsInterpreter {
         };
     }
 
-    static KTable counted(KTable<?, Long> counts) { return counts.mapValues(count -> count.toString(), Materialized.with(null, TEXT)); }
+    static KTable counted(KTable<?, Long> counts) {
+        return counts.mapValues(count -> count.toString(), Materialized.with(null, TEXT));
+    }
 
     KTable aggregate(JsonNode op, KGroupedStream<String, String> group) {
         if (flag(op, "twice")) group.count().toStream().to("twice" + results.size());
@@ -305,20 +312,25 @@ public class StreamsInterpreter {
         Reducer<String> reduce = (sum, v) -> v == null ? sum : concat(sum, "r", v);
         if (!op.has("windows")) {
             return function.equals("count") ? counted(op.has("store") ? group.count(named, store) : group.count(named))
-                : function.equals("reduce") ? group.reduce(reduce, named, store) : group.aggregate(initial, add, named, store);
+                : function.equals("reduce")
+                    ? group.reduce(reduce, named, store) : group.aggregate(initial, add, named, store);
         }
-        EmitStrategy emit = flag(op.get("windows"), "onClose") ? EmitStrategy.onWindowClose() : EmitStrategy.onWindowUpdate();
+        EmitStrategy emit = flag(op.get("windows"), "onClose")
+            ? EmitStrategy.onWindowClose() : EmitStrategy.onWindowUpdate();
         if (windows(op) instanceof SessionWindows gap) {
             var sessions = group.windowedBy(gap).emitStrategy(emit);
-            return function.equals("count") ? counted(op.has("store") ? sessions.count(named, store) : sessions.count(named))
+            return function.equals("count")
+                ? counted(op.has("store") ? sessions.count(named, store) : sessions.count(named))
                 : function.equals("reduce") ? sessions.reduce(reduce, named, store)
                 : sessions.aggregate(initial, add, (String k, String a, String b) -> concat(a, "|", b), named, store);
         }
         TimeWindowedKStream<String, String> windowed = windows(op) instanceof SlidingWindows sliding
             ? group.windowedBy(sliding) : group.windowedBy((Windows) windows(op));
         windowed = windowed.emitStrategy(emit);
-        return function.equals("count") ? counted(op.has("store") ? windowed.count(named, store) : windowed.count(named))
-            : function.equals("reduce") ? windowed.reduce(reduce, named, store) : windowed.aggregate(initial, add, named, store);
+        return function.equals("count")
+            ? counted(op.has("store") ? windowed.count(named, store) : windowed.count(named))
+            : function.equals("reduce")
+                ? windowed.reduce(reduce, named, store) : windowed.aggregate(initial, add, named, store);
     }
 
     KTable cogroup(JsonNode op, KStream<String, String> stream) {
@@ -330,9 +342,11 @@ public class StreamsInterpreter {
         Materialized store = store(op, TEXT);
         if (!op.has("windows")) return both.aggregate(initial, named(op), store);
         if (windows(op) instanceof SessionWindows gap) {
-            return both.windowedBy(gap).aggregate(initial, (String k, String a, String b) -> concat(a, "|", b), named(op), store);
+            return both.windowedBy(gap).aggregate(initial, (String k, String a, String b) ->
+                concat(a, "|", b), named(op), store);
         }
-        return (windows(op) instanceof SlidingWindows sliding ? both.windowedBy(sliding) : both.windowedBy((Windows) windows(op)))
+        return (windows(op) instanceof SlidingWindows sliding
+            ? both.windowedBy(sliding) : both.windowedBy((Windows) windows(op)))
             .aggregate(initial, named(op), store);
     }
 
@@ -342,7 +356,8 @@ public class StreamsInterpreter {
         if (input(op, 1) instanceof GlobalKTable<?, ?>) {
             GlobalKTable<String, String> table = input(op, 1);
             KeyValueMapper<String, String, String> key = (k, v) -> newKey(v);
-            return type.equals("inner") ? stream.join(table, key, joiner, named(op)) : stream.leftJoin(table, key, joiner, named(op));
+            return type.equals("inner")
+                ? stream.join(table, key, joiner, named(op)) : stream.leftJoin(table, key, joiner, named(op));
         }
         if (input(op, 1) instanceof KTable<?, ?>) {
             KTable<String, String> table = input(op, 1);
@@ -350,11 +365,14 @@ public class StreamsInterpreter {
             return type.equals("inner") ? stream.join(table, joiner, joined) : stream.leftJoin(table, joiner, joined);
         }
         KStream<String, String> other = input(op, 1);
-        var window = JoinWindows.ofTimeDifferenceAndGrace(time(op, "before"), time(op, "grace")).after(time(op, "after"));
-        var joined = StreamJoined.with(TEXT, TEXT, TEXT).withName(text(op, "name")).withStoreName(text(op.path("store"), "name"));
+        var window = JoinWindows.ofTimeDifferenceAndGrace(time(op, "before"), time(op, "grace")).after(time(op,
+            "after"));
+        var joined = StreamJoined.with(TEXT, TEXT, TEXT).withName(text(op,
+            "name")).withStoreName(text(op.path("store"), "name"));
         if (!op.path("store").path("logged").asBoolean(true)) joined = joined.withLoggingDisabled();
         return type.equals("inner") ? stream.join(other, joiner, window, joined)
-            : type.equals("left") ? stream.leftJoin(other, joiner, window, joined) : stream.outerJoin(other, joiner, window, joined);
+            : type.equals("left")
+                ? stream.leftJoin(other, joiner, window, joined) : stream.outerJoin(other, joiner, window, joined);
     }
 
     Object applyToTable(JsonNode op, KTable<Object, String> table) {
@@ -374,12 +392,15 @@ public class StreamsInterpreter {
                 ValueMapper<String, String> mapper = StreamsInterpreter::newValue;
                 return hasStore ? table.mapValues(mapper, named, store) : table.mapValues(mapper, named);
             case "transformValues":
-                ValueTransformerWithKeySupplier<Object, String, String> supplier = () -> new ValueTransformerWithKey<>() {
+                ValueTransformerWithKeySupplier<Object, String, String> supplier = () ->
+                    new ValueTransformerWithKey<>() {
                     public void init(org.apache.kafka.streams.processor.ProcessorContext context) { }
-                    public String transform(Object k, String v) { return v == null ? null : concat(v, "t", (String) k); }
+                    public String transform(Object k, String v) { return v == null
+                        ? null : concat(v, "t", (String) k); }
                     public void close() { }
                 };
-                return hasStore ? table.transformValues(supplier, store, named) : table.transformValues(supplier, named);
+                return hasStore
+                    ? table.transformValues(supplier, store, named) : table.transformValues(supplier, named);
             case "suppress":
                 var buffer = Suppressed.BufferConfig.maxRecords(op.path("maxRecords").asLong(Long.MAX_VALUE))
                     .withMaxBytes(op.path("maxBytes").asLong(Long.MAX_VALUE));
@@ -401,11 +422,13 @@ public class StreamsInterpreter {
 
     KTable aggregateTable(JsonNode op, KTable<Object, String> table) {
         KGroupedTable<String, String> group = table.groupBy(
-            (k, v) -> KeyValue.pair(flag(op, "rekey") ? newKey(v) : "all", newValue(v)), Grouped.with(text(op, "group"), TEXT, TEXT));
+            (k, v) -> KeyValue.pair(flag(op, "rekey")
+                ? newKey(v) : "all", newValue(v)), Grouped.with(text(op, "group"), TEXT, TEXT));
         if (flag(op, "twice")) group.count().toStream().to("twice" + results.size());
         return switch (text(op, "function")) {
             case "count" -> counted(group.count(named(op), store(op, Serdes.Long())));
-            case "reduce" -> group.reduce((sum, v) -> concat(sum, "r", v), (sum, v) -> concat(sum, "-", v), named(op), store(op, TEXT));
+            case "reduce" -> group.reduce((sum, v) -> concat(sum, "r", v), (sum, v) ->
+                concat(sum, "-", v), named(op), store(op, TEXT));
             default -> group.aggregate(() -> "i", (String k, String v, String sum) -> added(v, sum),
                 (String k, String v, String sum) -> concat(sum, "-", v), named(op), store(op, TEXT));
         };
@@ -417,8 +440,10 @@ public class StreamsInterpreter {
         Materialized store = store(op, null);
         return switch (text(op, "type")) {
             case "inner" -> op.has("store") ? left.join(right, joiner, named, store) : left.join(right, joiner, named);
-            case "left" -> op.has("store") ? left.leftJoin(right, joiner, named, store) : left.leftJoin(right, joiner, named);
-            default -> op.has("store") ? left.outerJoin(right, joiner, named, store) : left.outerJoin(right, joiner, named);
+            case "left" -> op.has("store")
+                ? left.leftJoin(right, joiner, named, store) : left.leftJoin(right, joiner, named);
+            default -> op.has("store")
+                ? left.outerJoin(right, joiner, named, store) : left.outerJoin(right, joiner, named);
         };
     }
 }
