@@ -16,11 +16,11 @@ SWIFT_BUILD := Tests/Runner/swift-build $(BUILD)/build.log
 RELEASE_FLAGS := -c release --static-swift-stdlib $(if $(DEBUG_INFO),,-debug-info-format none)
 # The CPU time of a clean release build. About a third of it is a chain of modules that cannot compile in parallel.
 RELEASE_CPU_SECONDS := 510
-# LIBRARIES are the build dependencies. PACKAGES adds the test dependencies.
+# LIBRARIES are the build dependencies. PACKAGES adds those of the tests and of MartletStreams.
 LIBRARIES := build-essential curl pkg-config zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libre2-dev \
 	libssl-dev libedit-dev libpcre2-dev libkrb5-dev libcurl4-openssl-dev
 PACKAGES = $(LIBRARIES) openssl kcat python3 python3-venv librdkafka-dev valgrind default-jdk-headless golang-go \
-	krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit \
+	krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit librocksdb-dev \
 	iproute2 golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev
 PYTHON := .venv/bin/python
 DOCKER_VENV := $(BUILD)/docker-venv

@@ -72,6 +72,9 @@ let system: [Target] = [
     .target(name: "CPlatform", path: "Sources/System/CPlatform"),
     .target(name: "CRE2", path: "Sources/System/CRE2", linkerSettings: [.linkedLibrary("re2")]),
     .target(
+        name: "CRocksDB", path: "Sources/System/CRocksDB",
+        linkerSettings: [.linkedLibrary("rocksdb")]),
+    .target(
         name: "CTLS", path: "Sources/System/CTLS",
         linkerSettings: [.linkedLibrary("ssl"), .linkedLibrary("crypto")]),
     systemLibrary("CZlib", pkgConfig: "zlib", debianPackage: "zlib1g-dev"),
@@ -203,6 +206,7 @@ let libraries: [Target] = [
 
 let streams: [Target] = [
     module("StreamsState", in: "Streams", uses: ["Model", "Serialization"], optimize: .speed),
+    module("StreamsRocksDB", in: "Streams", uses: ["CRocksDB", "StreamsState"], optimize: .speed),
     module(
         "StreamsCore", in: "Streams",
         uses: ["Bytes", "Model", "Patterns", "Serialization", "StreamsState"], optimize: .speed),
@@ -451,7 +455,10 @@ let unitTests: [Target] = [
         ]),
     tests(
         "StreamsEngineTests", in: "Streams",
-        uses: ["Model", "Serialization", "StreamsState", "StreamsCore", "MartletStreamsTesting"]),
+        uses: [
+            "Model", "Serialization", "StreamsState", "StreamsRocksDB", "StreamsCore",
+            "MartletStreamsTesting",
+        ]),
     tests(
         "StreamsDSLTests", in: "Streams",
         uses: [

@@ -108,6 +108,9 @@ enum ModuleLayers {
         "CKerberos": ModuleSet(modules: ["IdentityProviders"]),
         "COpenSSL": ModuleSet(modules: ["Cryptography"]),
         "CPlatform": ModuleSet(modules: ["Platform", "Networking"]),
+        "CRocksDB": ModuleSet(modules: ["StreamsRocksDB"]),
+        // No other module may link RocksDB, so that the server and the test driver run without it.
+        "StreamsRocksDB": ModuleSet(modules: ["MartletStreams"]),
         "CTLS": ModuleSet(modules: ["Networking"]),
 
         "Synchronization": ModuleSet(modules: [
@@ -137,7 +140,7 @@ enum ModuleLayers {
     /// The modules that may use `unsafe`.
     static let unsafeModules: Set<String> = [
         "Bytes", "Compression", "Patterns", "Cryptography", "Platform", "Networking", "HTTPClient",
-        "IdentityProviders",
+        "IdentityProviders", "StreamsRocksDB",
     ]
 
     /// The modules that may bypass `Sendable` checks. `LoopBound` in `Ports` relies on confinement to one event loop,

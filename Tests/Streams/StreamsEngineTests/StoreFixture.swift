@@ -9,7 +9,7 @@ final class StoreFixture<Store>: ChangelogWriter {
     private(set) var changelog: [ChangelogRecord] = []
 
     init(
-        _ definition: StoreDefinition<Store>, backend: InMemoryBackend? = nil,
+        _ definition: StoreDefinition<Store>, backend: (any StateBackend)? = nil,
         cacheBytes: Int = 1 << 20
     ) throws {
         state = try TaskState(

@@ -5,6 +5,8 @@ import Testing
 
 @Suite("State stores")
 struct StoreTests {
+    private let directory = ScratchDirectory()
+
     /// Returns keys that are prefixes of each other, contain 00 and FF, and can exceed the B+ tree's inline prefix.
     private func randomKey(_ random: inout PRNG, length: Int) -> [UInt8] {
         let padding = [UInt8](repeating: 0, count: Bool.random(using: &random) ? 22 : 0)
@@ -15,12 +17,14 @@ struct StoreTests {
             }
     }
 
-    @Test(arguments: [false, true])
-    func `a key-value store matches a dictionary through commits and aborts`(isCached: Bool) throws
-    {
+    @Test(arguments: [false, true], BackendKind.allCases)
+    func `a key-value store matches a dictionary through commits and aborts`(
+        isCached: Bool, kind: BackendKind
+    ) throws {
         var random = PRNG(seed: 1)
         let fixture = try StoreFixture(
-            Stores.keyValue("s", key: .bytes, value: .int).withCaching(isCached), cacheBytes: 20_000
+            Stores.keyValue("s", key: .bytes, value: .int).withCaching(isCached),
+            backend: kind.open(in: directory), cacheBytes: 20_000
         )
         var model: [[UInt8]: Int] = [:]
         var committed = model
@@ -70,11 +74,12 @@ struct StoreTests {
         #expect(keys().isEmpty)
     }
 
-    @Test(arguments: [false, true])
-    func `a window store and its restored copy match a model with retention`(isCached: Bool) throws
-    {
+    @Test(arguments: [false, true], BackendKind.allCases)
+    func `a window store and its restored copy match a model with retention`(
+        isCached: Bool, kind: BackendKind
+    ) throws {
         var random = PRNG(seed: 2)
-        let backend = InMemoryBackend()
+        let backend = try kind.open(in: directory)
         let definition = Stores.window(
             "s", key: .bytes, value: .int, windowSize: .seconds(1), retention: .seconds(150))
         let fixture = try StoreFixture(definition.withCaching(isCached), backend: backend)
@@ -103,14 +108,16 @@ struct StoreTests {
         try fixture.commit()
         let restored = try fixture.restored(definition)
         for key in model.keys { try expectWindows(restored, of: key, from: 0) }
-        let stored = backend.scan(
+        let stored = try backend.scan(
             ByteRange(), in: backend.openKeyspace(named: "s"), reversed: false, limit: .max)
         #expect(stored.count < 300)
     }
 
-    @Test func `a versioned store matches a model and deletes expired versions`() throws {
+    @Test(arguments: BackendKind.allCases)
+    func `a versioned store matches a model and deletes expired versions`(kind: BackendKind) throws
+    {
         var random = PRNG(seed: 3)
-        let backend = InMemoryBackend()
+        let backend = try kind.open(in: directory)
         let fixture = try StoreFixture(
             Stores.versioned("s", key: .int, value: .int, historyRetention: .milliseconds(30)),
             backend: backend)
@@ -134,7 +141,7 @@ struct StoreTests {
             let current: Int? = version.flatMap(\.value)
             try #require(try fixture.store.get(key, asOf: asOf)?.value == current)
         }
-        let stored = backend.scan(
+        let stored = try backend.scan(
             ByteRange(), in: backend.openKeyspace(named: "s"), reversed: false, limit: .max)
         #expect(stored.count < 100)
     }
