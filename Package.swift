@@ -223,7 +223,8 @@ let streams: [Target] = [
         "MartletStreams", in: "Streams",
         uses: [
             "Model", "Ports", "TextFormats", "Serialization", "Platform", "Client", "ClientSetup",
-            "MartletClient", "StreamsState", "StreamsCore", "StreamsDSL", "StreamsRuntime",
+            "MartletClient", "StreamsState", "StreamsRocksDB", "StreamsCore", "StreamsDSL",
+            "StreamsRuntime",
         ]),
     module(
         "MartletStreamsTesting", in: "Streams",

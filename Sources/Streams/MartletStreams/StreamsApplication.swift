@@ -3,6 +3,7 @@ internal import ClientSetup
 internal import Platform
 internal import Ports
 public import StreamsCore
+internal import StreamsRocksDB
 public import StreamsRuntime
 internal import StreamsState
 private import Synchronization
@@ -38,8 +39,10 @@ public final class StreamsApplication: Sendable {
     ///
     /// - Throws: `TopologyError`, or `ApplicationError` of the kind `invalidConfiguration`.
     public init(_ topology: Topology, configuration: StreamsConfiguration) throws {
+        let backends: RocksDBBackendFactory
         do {
             settings = try configuration.resolve()
+            backends = try RocksDBBackendFactory(memoryBytes: settings.runtime.storeMemoryBytes)
         } catch {
             throw ApplicationError(.invalidConfiguration, "\(error)")
         }
@@ -52,7 +55,7 @@ public final class StreamsApplication: Sendable {
         environment = InstanceEnvironment(
             control: controlThread.runtime,
             processingLoop: { try threads.runtime(at: $0, warn: warn) },
-            fileSystem: LinuxFileSystem(), backends: nil, hostName: HostProcess.hostName)
+            fileSystem: LinuxFileSystem(), backends: backends, hostName: HostProcess.hostName)
     }
 
     /// Runs the application until ``shutDown(_:)`` is called, the calling task is cancelled or an error stops it.

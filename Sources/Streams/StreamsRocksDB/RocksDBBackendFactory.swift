@@ -14,8 +14,8 @@ package import StreamsState
         guard memoryBytes >= Self.minimumMemoryBytes else {
             throw StateStoreError(
                 .unsupported,
-                "A memory budget of \(memoryBytes) bytes is too small for RocksDB. Allow at least "
-                    + "\(Self.minimumMemoryBytes) bytes.")
+                "A memory budget of \(memoryBytes) bytes is too small for RocksDB. Set "
+                    + "statestore.memory.max.bytes to at least \(Self.minimumMemoryBytes).")
         }
         unsafe pool = crocks_pool_make(memoryBytes)
     }
