@@ -65,7 +65,7 @@ package final class ClusterClient {
 
     // MARK: Group coordinator
 
-    /// Sends a request to the group coordinator. `errorCode` extracts the code that tells whether it has moved.
+    /// Sends a request to the group coordinator. `errorCode` extracts the code that shows whether it has moved.
     func callCoordinator<Response: ResponseMessage>(
         _ request: OutgoingRequest, errorCode: @escaping (Response) -> ErrorCode,
         then: @escaping Completion<Reply<Response>>

@@ -106,6 +106,7 @@ final class InputReader {
         do throws(ClientError) {
             for chunk in try driver.take() {
                 guard let buffer = buffersByPartition[chunk.partition] else { continue }
+                buffer.position = buffer.position ?? chunk.firstOffset.rawValue
                 buffer.chunks.append(chunk)
                 buffer.byteCount += chunk.size
                 buffer.endOffset = driver.endOffset(of: chunk.partition)?.rawValue

@@ -136,6 +136,12 @@ extension StreamThread {
                 log.warn(about: "commit", "A commit is retried: \(error)")
             }
         }
+        if let step = commit.step, now - commit.startTime >= LookupSchedule.warningDelay {
+            log.warn(
+                about: "commit",
+                "A commit is waiting for the brokers in the step \(step), and processing is suspended."
+            )
+        }
         if commit.step == .flush, producer.isFlushed { commit.stepSucceeded(now: now) }
         switch commit.takeDueStep(now: now) {
         case .flush:
