@@ -17,7 +17,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 from swift_client import program
 
-TIMEOUT = 120
+TIMEOUT = 60
 SETTINGS = {
     "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
     "group.streams.initial.rebalance.delay.ms": 0, "group.streams.assignment.interval.ms": 0,

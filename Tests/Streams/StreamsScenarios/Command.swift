@@ -1,3 +1,4 @@
+import Bytes
 import MartletStreams
 import Platform
 
@@ -8,7 +9,15 @@ enum Command {
     {
         let (lines, input) = AsyncStream.makeStream(of: String.self)
         try SystemThread(name: "commands") {
-            while let line = readLine() { input.yield(line) }
+            // `readLine` would hold the lock of standard input, which blocks the process's exit.
+            var pending: [UInt8] = []
+            while let bytes = try? StandardStreams.read(atMost: 4096), !bytes.isEmpty {
+                pending += bytes.array
+                while let end = pending.firstIndex(of: UInt8(ascii: "\n")) {
+                    input.yield(String(decoding: pending[..<end], as: UTF8.self))
+                    pending.removeFirst(end + 1)
+                }
+            }
         }.detach()
         Task.detached {
             for await line in lines {

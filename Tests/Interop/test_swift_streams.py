@@ -1,0 +1,14 @@
+"""Runs the MartletStreams runtime against an Apache Kafka broker."""
+
+import unittest
+
+from mixed_cluster import KAFKA, MixedCluster
+from streams_application import SINGLE_NODE, Scenarios
+
+
+class AgainstKafka(Scenarios, unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = MixedCluster(1, **SINGLE_NODE)
+        cls.addClassCleanup(cls.cluster.stop)
+        cls.cluster.start(KAFKA)
