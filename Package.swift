@@ -461,6 +461,12 @@ let unitTests: [Target] = [
             "MartletStreamsTesting",
         ]),
     tests(
+        "StreamsRuntimeTests", in: "Streams",
+        uses: [
+            "Model", "Serialization", "WireMessages", "Client", "StreamsState", "StreamsCore",
+            "StreamsDSL", "StreamsRuntime", "MartletStreamsSimulation",
+        ]),
+    tests(
         "StreamsDSLTests", in: "Streams",
         uses: [
             "Serialization", "StreamsState", "StreamsCore", "StreamsDSL", "MartletStreamsTesting",
@@ -532,6 +538,14 @@ let nonAtomicReferenceCounting: [LinkerSetting] = [
 let nonAtomicReferenceCounting: [LinkerSetting] = []
 #endif
 
+// This product is above the simulator, and is the only library that contains the broker.
+let streamsSimulation = module(
+    "MartletStreamsSimulation", in: "Streams",
+    uses: [
+        "Bytes", "Model", "Ports", "Serialization", "Wire", "WireMessages", "Records", "Client",
+        "StreamsState", "StreamsCore", "StreamsRuntime", "SimulatedIO", "Simulation",
+    ])
+
 let executables: [Target] = [
     .executableTarget(
         name: "martlet",
@@ -542,7 +556,8 @@ let executables: [Target] = [
         ],
         path: "Sources/Executables/martlet", swiftSettings: settings()),
     .executableTarget(
-        name: "simulate", dependencies: ["Bytes", "Platform", "Simulation"],
+        name: "simulate",
+        dependencies: ["Bytes", "Platform", "Simulation", "MartletStreamsSimulation"],
         path: "Sources/Executables/simulate", swiftSettings: settings(),
         linkerSettings: nonAtomicReferenceCounting),
 ]
@@ -550,10 +565,12 @@ let executables: [Target] = [
 let targets = [
     system, generators, core, formats, stateMachines, io, client, libraries, streams, server, tools,
     simulation,
-    executables, unitTests, projectTests,
+    [streamsSimulation], executables, unitTests, projectTests,
 ]
 
-let libraryNames = ["MartletClient", "MartletStreams", "MartletStreamsTesting"]
+let libraryNames = [
+    "MartletClient", "MartletStreams", "MartletStreamsTesting", "MartletStreamsSimulation",
+]
 let products: [Product] = libraryNames.map { .library(name: $0, targets: [$0]) }
 
 /// Renames the internal Swift modules, such as `Model` to `_MartletModel`, because module names must be unique in a

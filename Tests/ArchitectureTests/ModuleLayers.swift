@@ -80,6 +80,7 @@ enum ModuleLayers {
             layers: [.tools],
             modules: ["TextFormats", "Configuration", "Telemetry", "ServerCore", "Broker"]),
         "simulate": ModuleSet(layers: [.simulation]),
+        "MartletStreamsSimulation": ModuleSet(layers: [.simulation]),
     ]
 
     /// For each module that gives access to the operating system or a C library, the modules that may import it. No
@@ -96,6 +97,8 @@ enum ModuleLayers {
         "HTTPClient": ModuleSet(
             layers: [.tools], modules: ["IdentityProviders", "ClientSetup", "martlet"]),
         "IdentityProviders": ModuleSet(layers: [.tools], modules: ["ClientSetup", "martlet"]),
+        // It contains the broker, which no other library may depend on.
+        "MartletStreamsSimulation": ModuleSet(modules: ["simulate"]),
 
         "CCRC": ModuleSet(modules: ["Bytes"]),
         "CZlib": ModuleSet(modules: ["Compression"]),
@@ -146,6 +149,6 @@ enum ModuleLayers {
     /// The modules that may bypass `Sendable` checks. `LoopBound` in `Ports` relies on confinement to one event loop,
     /// and the simulator runs on one thread.
     static let uncheckedSendableModules = unsafeModules.union([
-        "Ports", "SimulatedIO", "Simulation",
+        "Ports", "SimulatedIO", "Simulation", "MartletStreamsSimulation",
     ])
 }

@@ -2,6 +2,7 @@
 // runs, so that a crash or hang can be attributed to it. `HostProcess.setWatchdog` terminates a seed that hangs.
 
 internal import Bytes
+internal import MartletStreamsSimulation
 internal import Platform
 internal import Simulation
 
@@ -12,8 +13,33 @@ func writeOutput(_ text: String) {
     do { try StandardStreams.write(SharedBytes(utf8: text)) } catch { HostProcess.exit(1) }
 }
 
-guard let options = SimulatorOptions(Array(CommandLine.arguments.dropFirst())) else {
-    HostProcess.writeError(SimulatorOptions.usage + "\n")
+/// Runs a seed of the Streams runtime's simulation, which is in a layer above `Simulation`.
+func runApplication(seed: UInt64, _ options: SimulatorOptions) -> (hasPassed: Bool, text: String) {
+    let run = ExactCountScenario(seed: seed)
+    var violation = run.violation
+    if options.runsTwice, ExactCountScenario(seed: seed).log != run.log {
+        violation = "seedIsDeterministic: the second run had a different log"
+    }
+    let lines =
+        violation.map { ["FAILED, applications", $0] + run.log }
+        ?? ["ok, applications"] + (options.showsTimeline ? run.log : [])
+    return (violation == nil, lines.joined(separator: "\n"))
+}
+
+func runCluster(_ config: SimulationConfig, _ options: SimulatorOptions) -> (
+    hasPassed: Bool, text: String
+) {
+    let result = SimulationResult.of(config, options)
+    return (
+        result.hasPassed, result.summary + (result.details.isEmpty ? "" : "\n" + result.details)
+    )
+}
+
+let arguments = Array(CommandLine.arguments.dropFirst())
+guard let options = SimulatorOptions(arguments.filter { $0 != "--applications" }) else {
+    HostProcess.writeError(
+        SimulatorOptions.usage
+            + "\n--applications   run exactly-once MartletStreams applications instead\n")
     HostProcess.exit(1)
 }
 HostProcess.reserveHeap()
@@ -22,9 +48,10 @@ var runCount = 0
 for config in options.configs {
     writeOutput("seed \(config.seed): ")
     HostProcess.setWatchdog(seconds: secondsMax)
-    let result = SimulationResult.of(config, options)
-    writeOutput(result.summary + "\n")
-    if !result.details.isEmpty { writeOutput(result.details + "\n") }
+    let result =
+        arguments.contains("--applications")
+        ? runApplication(seed: config.seed, options) : runCluster(config, options)
+    writeOutput(result.text + "\n")
     runCount += 1
     if !result.hasPassed { failed.append(config.seed) }
     if !failed.isEmpty, options.stopsAtFailure { break }

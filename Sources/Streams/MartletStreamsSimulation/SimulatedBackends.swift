@@ -1,0 +1,73 @@
+internal import StreamsState
+
+/// The persistent stores on the disk of one simulated instance. A crash can lose the newest batches of each backend,
+/// as `StateBackend.write` allows.
+final class SimulatedBackends: StateBackendFactory, @unchecked Sendable {
+    // SAFETY: The whole simulation runs on a single thread.
+
+    private final class Backend: StateBackend {
+        var contents = InMemoryBackend()
+        var keyspaces: [String] = []
+        var batches: [[StateMutation]] = []
+        var durableBatches = 0
+        var isCorrupt = false
+
+        func openKeyspace(named name: String) -> Int {
+            keyspaces.append(name)
+            return contents.openKeyspace(named: name)
+        }
+
+        func checkIntegrity() throws(StateStoreError) {
+            if isCorrupt { throw StateStoreError(.corrupt, "A checksum does not match.") }
+        }
+
+        func value(for key: [UInt8], in keyspace: Int) throws(StateStoreError) -> [UInt8]? {
+            try checkIntegrity()
+            return contents.value(for: key, in: keyspace)
+        }
+
+        func scan(_ range: ByteRange, in keyspace: Int, reversed: Bool, limit: Int)
+            throws(StateStoreError) -> [(key: [UInt8], value: [UInt8])]
+        {
+            try checkIntegrity()
+            return contents.scan(range, in: keyspace, reversed: reversed, limit: limit)
+        }
+
+        func write(_ mutations: [StateMutation]) throws(StateStoreError) {
+            try checkIntegrity()
+            batches.append(mutations)
+            contents.write(mutations)
+        }
+
+        func close() { durableBatches = batches.count }
+    }
+
+    private var backends: [String: Backend] = [:]
+
+    init(memoryBytes: Int) {}
+
+    func openBackend(in directory: String) -> any StateBackend {
+        let backend = backends[directory] ?? Backend()
+        backends[directory] = backend
+        return backend
+    }
+
+    func deleteBackend(in directory: String) { backends[directory] = nil }
+
+    var statistics: [String: Int64] { [:] }
+
+    /// Makes all reads and writes of the existing backends fail, until they are deleted.
+    func corrupt() {
+        for backend in backends.values { backend.isCorrupt = true }
+    }
+
+    /// Removes up to `count` batches that are not durable from each backend.
+    func loseNewestBatches(count: Int) {
+        for backend in backends.values {
+            backend.batches.removeLast(min(count, backend.batches.count - backend.durableBatches))
+            backend.contents = InMemoryBackend()
+            for name in backend.keyspaces { _ = backend.contents.openKeyspace(named: name) }
+            for batch in backend.batches { backend.contents.write(batch) }
+        }
+    }
+}

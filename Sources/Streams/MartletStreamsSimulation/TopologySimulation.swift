@@ -1,0 +1,147 @@
+internal import Bytes
+internal import Client
+internal import Model
+internal import Records
+public import Serialization
+public import StreamsCore
+public import StreamsRuntime
+
+/// A deterministic run of a topology on several instances and three brokers, with crashes and rebalances.
+///
+/// The instances run the production runtime and the brokers run the production server, on one thread and in virtual
+/// time. The seed determines the whole history, provided that the processors are deterministic.
+///
+/// ```swift
+/// var simulation = TopologySimulation(topology, applicationID: "word-count")
+/// try simulation.addInput(lines, to: "lines", key: .string, value: .string)
+/// for seed in 1...20 as ClosedRange<UInt64> {
+///     let counts = try simulation.run(seed: seed, reading: ["counts"]).records(in: "counts", key: .string, value: .int64)
+///     #expect(counts.last { $0.key == "kafka" }?.value == 42)
+/// }
+/// ```
+public struct TopologySimulation {
+    /// A kind of event that the simulation injects.
+    public enum Fault: CaseIterable, Hashable, Sendable {
+        /// An instance is killed, often during a commit, and restarts. It can lose its newest store writes.
+        case instanceCrash
+        /// An instance is killed and restarts with an empty disk.
+        case diskLoss
+        /// The persistent stores of an instance become unreadable, so it deletes and restores them.
+        case storeCorruption
+        /// An instance is suspended until its tasks have moved, and then continues as a zombie.
+        case instancePause
+        /// An instance shuts down gracefully and restarts later, or adds or removes a thread.
+        case rebalance
+        /// A broker is killed and restarts.
+        case brokerCrash
+    }
+
+    public var processing: ProcessingOptions
+    /// The options of each instance. The default guarantee is exactly-once.
+    public var runtime = RuntimeOptions()
+    public var instanceCount = 2
+    /// The partition count of the input and output topics.
+    public var partitionCount: Int32 = 2
+    /// The number of standby tasks per stateful task, from 0 to 2.
+    public var standbyReplicas = 0
+    /// The faults from which the seed chooses.
+    public var faults = Fault.allCases
+    /// The virtual time during which the input is produced and faults occur.
+    public var duration = Duration.seconds(10)
+    /// The average virtual time between two faults.
+    public var faultInterval = Duration.seconds(1)
+
+    let topology: Topology
+    private(set) var inputs: [(topic: String, records: [ProducerRecord])] = []
+
+    public init(_ topology: Topology, applicationID: String) {
+        self.topology = topology
+        processing = ProcessingOptions(applicationID: applicationID)
+        runtime.guarantee = .exactlyOnce
+    }
+
+    /// Adds records that are produced in order, evenly spread over ``duration`` and partitioned by key. The records of
+    /// a global topic are produced before the instances start.
+    public mutating func addInput<Key, Value>(
+        _ records: [StreamRecord<Key, Value>], to topic: String, key: Serde<Key>,
+        value: Serde<Value>
+    ) throws {
+        let serialized = try records.map { record in
+            func context(isKey: Bool) -> SerializationContext {
+                SerializationContext(topic: topic, isKey: isKey, headers: record.headers)
+            }
+            return ProducerRecord(
+                topic: Identifier(topic),
+                key: try record.key.map {
+                    SharedBytes(try key.serialize($0, context: context(isKey: true)))
+                },
+                value: try record.value.map {
+                    SharedBytes(try value.serialize($0, context: context(isKey: false)))
+                },
+                headers: record.headers.map {
+                    .init($0.key, value: $0.value.map { SharedBytes($0) })
+                },
+                timestamp: Timestamp(record.timestamp))
+        }
+        inputs.append((topic, serialized))
+    }
+
+    /// Runs the simulation until all input is processed and committed, and returns the committed records of `topics`.
+    ///
+    /// - Throws: ``SimulationFailure`` if an instance stops with an error or the application does not catch up.
+    public func run(seed: UInt64, reading topics: [String]) throws -> SimulationOutput {
+        guard (1...100).contains(instanceCount), (1...1000).contains(partitionCount),
+            (0...2).contains(standbyReplicas),
+            faultInterval >= .milliseconds(1), duration >= .zero
+        else {
+            throw ApplicationError(
+                .invalidConfiguration,
+                "A simulation needs 1 to 100 instances, 1 to 1,000 partitions, 0 to 2 standbys and positive durations."
+            )
+        }
+        return try ApplicationRun(self, seed: seed).execute(reading: topics)
+    }
+}
+
+/// The result of a ``TopologySimulation``.
+public struct SimulationOutput {
+    /// The faults and the instances' log messages, each with its virtual time.
+    public let log: [String]
+    let committed: [String: [InputRecord]]
+
+    /// Returns the records that a `read_committed` consumer reads, in order of partition and then of offset.
+    public func records<Key, Value>(in topic: String, key: Serde<Key>, value: Serde<Value>) throws
+        -> [StreamRecord<Key, Value>]
+    {
+        guard let records = committed[topic] else {
+            throw ApplicationError(
+                .invalidState,
+                "The simulation did not read \(topic). Pass it to run(seed:reading:).")
+        }
+        return try records.map { record in
+            func context(isKey: Bool) -> SerializationContext {
+                SerializationContext(topic: topic, isKey: isKey, headers: record.headers)
+            }
+            return StreamRecord(
+                key: try record.key.map { try key.deserialize($0, context: context(isKey: true)) },
+                value: try record.value.map {
+                    try value.deserialize($0, context: context(isKey: false))
+                },
+                timestamp: record.timestamp, headers: record.headers)
+        }
+    }
+}
+
+/// The reason why a ``TopologySimulation`` could not finish. The same seed reproduces it.
+public struct SimulationFailure: Error, CustomStringConvertible {
+    public let seed: UInt64
+    public let reason: String
+    /// The error that stopped an instance, if any.
+    public let underlyingError: (any Error)?
+    /// The faults and the instances' log messages, each with its virtual time.
+    public let log: [String]
+
+    public var description: String {
+        (["Seed \(seed) failed. \(reason)"] + log.suffix(40)).joined(separator: "\n")
+    }
+}
