@@ -39,6 +39,22 @@ class Applications(Scenarios, SingleNodeCase):
         standby.wait_response("get counts a", "ok 51")
         self.assertIn("restored 1_0 counts 0", standby.lines)
 
+    def test_a_restart_after_kill_9_restores_only_the_end_of_the_changelog(self):
+        self.create("in", "out", partitions=1)
+        instance = self.start("count", processing_guarantee="exactly_once_v2")
+        self.send("a " * 1000)
+        instance.wait_response("get counts a", "ok 1000")
+        self.send("a")
+        instance.kill()
+        instance.start()
+        instance.wait_response("get counts a", "ok 1001")
+        self.assertRegex(instance.output, r"restored 1_0 counts [01]\n")
+
+    def test_client_tags_reach_the_assignor(self):
+        self.create("in", "out")
+        configure_group(self, "streams.rack.aware.assignment.tags=[zone,cell]")
+        self.start("count", client_tag_zone="a").wait_line("standby assignment requires: [cell]")
+
     def test_each_kind_of_store_can_be_queried_with_a_position_bound(self):
         self.create("in", partitions=1)
         self.send("7", timestamp=1000)
@@ -120,6 +136,14 @@ class BadInput(ApplicationCase, SingleNodeCase):
     def test_a_negative_timestamp_stops_the_instance(self):
         self.assert_record_fails("2", "timestamp -1 is negative", "processor numbers", timestamp=-1)
 
+    def test_a_timestamp_extractor_can_skip_a_negative_timestamp(self):
+        self.create("in", "out")
+        self.send("1", timestamp=-1)
+        self.send("2")
+        instance = self.start("numbers", default_timestamp_extractor="LogAndSkipOnInvalidTimestamp")
+        self.assertEqual(self.values(1), ["2"])
+        self.assertIn("offset 0: The timestamp -1 is negative.", instance.output)
+
     def test_a_throwing_processor_stops_the_instance(self):
         self.assert_record_fails("13", "processor check", "Unlucky.")
 
@@ -176,6 +200,32 @@ class BadInput(ApplicationCase, SingleNodeCase):
             file.write("garbage")
         first.start()
         self.assert_fails(first, f"{path} is corrupt")
+
+    def test_a_corrupt_store_is_restored_from_its_changelog(self):
+        self.create("in", "out", partitions=1)
+        self.send("a a")
+        instance = self.start("count", processing_guarantee="exactly_once_v2")
+        instance.wait_response("get counts a", "ok 2")
+        instance.stop()
+        for directory, _, names in os.walk(os.path.join(instance.properties["state.dir"], self.name, "1_0")):
+            for name in names:
+                with open(os.path.join(directory, name), "w") as file:
+                    file.write("garbage")
+        self.send("a")
+        instance.start()
+        self.assert_exact_counts({"a": 3})
+        self.assertIn("task 1_0 is deleted and restored, because it is corrupt", instance.output)
+
+    def test_a_store_that_is_ahead_of_its_changelog_is_deleted(self):
+        self.create("in", "out", partitions=1)
+        self.send("a a")
+        instance = self.start("count")
+        instance.wait_response("get counts a", "ok 2")
+        instance.stop()
+        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete", "--topic", f"{self.name}-counts-changelog")
+        instance.start()
+        instance.wait_line("The local state is deleted and restored.")
+        instance.wait_response("get counts a", "ok 0")
 
     def test_a_full_disk_stops_the_start(self):
         os.makedirs(directory := os.path.join(self.directory, "full", self.name))

@@ -98,7 +98,7 @@ struct MembershipTests {
         #expect(try member.heartbeat().taskOffsets == nil)
     }
 
-    @Test func `a closing member leaves its group only if it is asked to`() throws {
+    @Test func `a closing member leaves its group only if the close options require it`() throws {
         var (staying, leaving) = (try Member(), try Member())
         #expect(staying.machine.close(leavesGroup: false, stopsApplication: false) == [.left])
         #expect(leaving.machine.close(leavesGroup: true, stopsApplication: false).isEmpty)
