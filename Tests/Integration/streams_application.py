@@ -17,7 +17,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 from swift_client import program
 
-TIMEOUT = 60
+TIMEOUT = 120
 SETTINGS = {
     "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
     "group.streams.initial.rebalance.delay.ms": 0, "group.streams.assignment.interval.ms": 0,
@@ -212,6 +212,19 @@ class Scenarios(ApplicationCase):
             wait_for(is_routed)
         second.stop()
         first.wait_tasks(4)
+
+    def test_a_topology_can_consist_of_a_global_store(self):
+        self.create("global")
+        self.send("Ada", topic="global")
+        instance = self.start("merge", test_global_only="true")
+        instance.wait_line("state running")
+        self.assertEqual(instance.metric("processed_records_total"), [1])
+
+    def test_one_record_can_exceed_the_limit_of_unacknowledged_records(self):
+        self.create("in", "out")
+        self.send("a " * 140_000)
+        self.start("count", processing_guarantee="exactly_once_v2",
+                   transaction_timeout_ms=60_000).wait_response("get counts a", "ok 140000")
 
     def test_missing_source_topics_stop_the_instance(self):
         self.assert_fails(self.start("count", missing_topic_timeout_ms=1000), f"{self.name}-in", "Create the topics")

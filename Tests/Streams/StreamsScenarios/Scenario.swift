@@ -97,6 +97,7 @@ enum Scenario {
             let store = try context.store(names)
             return ClosureProcessor<String, String> { try store.put($0.key ?? "", $0.value) }
         }
+        if properties["test.global.only"] == "true" { return topology }
         let sources = try ["in", "other"].map {
             try topology.addSource(
                 $0, topics: .names([topic($0, properties)]), key: .string, value: .string)

@@ -5,6 +5,7 @@ internal import Ports
 package import Records
 internal import Serialization
 package import StreamsCore
+internal import StreamsState
 
 /// The fetched batches of one input partition that its task has not received yet. They stay encoded until the task
 /// needs them, which bounds the memory of compressed input.
@@ -31,7 +32,7 @@ final class InputBuffer {
 
     var lag: Int64? {
         guard let position, let endOffset else { return nil }
-        return max(endOffset - position, isEmpty ? 0 : 1)
+        return max(endOffset.saturatingSubtract(position), isEmpty ? 0 : 1)
     }
 
     /// Removes and decodes whole batches until one of the limits is reached.

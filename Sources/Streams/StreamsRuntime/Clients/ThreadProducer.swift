@@ -16,6 +16,9 @@ final class ThreadProducer {
         var record: OutputRecord
     }
 
+    /// The maximum number of unacknowledged records. `buffer.memory` alone would admit millions of small ones.
+    private static let inFlightMax = 1 << 17
+
     let driver: ClientDriver
     /// False until InitProducerId has fenced the thread's previous producer and ended its transaction.
     private(set) var isReady: Bool
@@ -134,6 +137,10 @@ final class ThreadProducer {
             return true
         }
         let token = freeTokens.last ?? inFlight.count
+        guard token < Self.inFlightMax else {
+            driver.flush()
+            return false
+        }
         do {
             try beginTransactionIfNeeded()
             guard try driver.send(record, token: UInt64(token)) == .appended else { return false }
@@ -149,7 +156,7 @@ final class ThreadProducer {
 
     private func delivered(_ report: DeliveryReport) {
         if case .written(let base, _) = report.outcome, base != .none {
-            let end = base.rawValue + Int64(report.tokens.count)
+            let end = base.rawValue &+ Int64(report.tokens.count)
             endOffsets[report.partition] = max(endOffsets[report.partition] ?? 0, end)
         }
         for token in report.tokens.map(Int.init) {

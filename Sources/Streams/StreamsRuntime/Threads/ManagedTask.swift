@@ -109,7 +109,7 @@ final class ManagedTask {
             guard let end = buffer.endOffset, let next = active?.nextOffset(ofInput: input) else {
                 continue
             }
-            lags[buffer.partition.topic.text] = max(end - next, 0)
+            lags[buffer.partition.topic.text] = max(end.saturatingSubtract(next), 0)
         }
         return TaskMetrics(
             id: id, role: role, isRunning: phase == .running, totals: totals, inputLag: lags,
