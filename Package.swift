@@ -374,6 +374,14 @@ let simulation: [Target] = [
         ]),
 ]
 
+// This product is above the simulator, and is the only library that contains the broker.
+let streamsSimulation = module(
+    "MartletStreamsSimulation", in: "Streams",
+    uses: [
+        "Bytes", "Model", "Ports", "Serialization", "Wire", "WireMessages", "Records", "Client",
+        "StreamsState", "StreamsCore", "StreamsRuntime", "SimulatedIO", "Simulation",
+    ])
+
 let unitTests: [Target] = [
     tests("BytesTests", in: "Core", uses: ["Bytes"]),
     tests("ModelTests", in: "Core", uses: ["Model"]),
@@ -537,14 +545,6 @@ let nonAtomicReferenceCounting: [LinkerSetting] = [
 #else
 let nonAtomicReferenceCounting: [LinkerSetting] = []
 #endif
-
-// This product is above the simulator, and is the only library that contains the broker.
-let streamsSimulation = module(
-    "MartletStreamsSimulation", in: "Streams",
-    uses: [
-        "Bytes", "Model", "Ports", "Serialization", "Wire", "WireMessages", "Records", "Client",
-        "StreamsState", "StreamsCore", "StreamsRuntime", "SimulatedIO", "Simulation",
-    ])
 
 let executables: [Target] = [
     .executableTarget(

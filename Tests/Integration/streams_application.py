@@ -81,7 +81,8 @@ class Instance:
                 if line.startswith(f"martlet_streams_{name}{{") and label in line]
 
     def wait_tasks(self, count, role="active"):
-        wait_for(lambda: self.metric("state", "running") and len(self.metric("task_processed_records_total", role)) == count,
+        wait_for(lambda: self.metric("state", "running")
+                 and len(self.metric("task_processed_records_total", role)) == count,
                  lambda: self.output)
 
     def wait_exit(self):
@@ -106,7 +107,8 @@ class ApplicationCase:
     def setUp(self):
         self.name = self.id().split(".")[-1][5:45]
         self.directory = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-streams-"))
-        self.producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "log_level": 0})
+        self.producer = Producer(
+            {"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "log_level": 0})
         self.count = 0
 
     def create(self, *suffixes, partitions=2):

@@ -31,7 +31,8 @@ class Applications(Scenarios, SingleNodeCase):
         self.send(*["a"] * 50)
         for instance in instances:
             instance.wait_response("get counts a stale", "ok 50")
-        wait_for(lambda: sorted(instance.ask("get counts a")[:13] for instance in instances) == ["error standby", "ok 50"])
+        wait_for(lambda: sorted(instance.ask("get counts a")[:13] for instance in instances)
+                 == ["error standby", "ok 50"])
         active, standby = instances if instances[0].ask("get counts a") == "ok 50" else reversed(instances)
         standby.lines.clear()
         active.kill()
@@ -91,7 +92,8 @@ class Applications(Scenarios, SingleNodeCase):
         instance.ask("remove-thread")  # The response shows that the control loop has handled the pause.
         for _ in range(100):
             self.send(*["1".rjust(1000, "0")] * 5)
-        wait_for(lambda: sum(instance.metric("input_buffer_bytes")) >= 10_000 and sum(instance.metric("task_input_lag")) > 0)
+        wait_for(lambda: sum(instance.metric("input_buffer_bytes")) >= 10_000
+                 and sum(instance.metric("task_input_lag")) > 0)
         self.assertLess(sum(instance.metric("input_buffer_bytes")), 50_000)
         self.assertEqual(instance.metric("processed_records_total"), [0])
         instance.ask("resume")
@@ -161,7 +163,8 @@ class BadInput(ApplicationCase, SingleNodeCase):
         letters = {dict(letter.headers())["__streams.errors.offset"]: letter.value() for letter in self.read(3, "dead")}
         self.assertEqual(letters, {b"1": b"x", b"2": b"13", b"3": None})
         wait_for(lambda: instance.metric("dropped_records_total") == [3])
-        self.assertIn(f"dropped a record in processor check at topic {self.name}-in, partition 0, offset 2", instance.output)
+        self.assertIn(f"dropped a record in processor check at topic {self.name}-in, partition 0, offset 2",
+                      instance.output)
 
     def test_a_replaced_thread_retries_the_record(self):
         self.create("in", "out")
@@ -187,7 +190,8 @@ class BadInput(ApplicationCase, SingleNodeCase):
 
     def test_an_input_without_an_offset_fails_if_reset_is_disabled(self):
         self.create("in", partitions=1)
-        self.assert_fails(self.start("numbers", auto_offset_reset="none"), f"{self.name}-in, partition 0 has no committed")
+        self.assert_fails(self.start("numbers", auto_offset_reset="none"),
+                          f"{self.name}-in, partition 0 has no committed")
 
     def test_a_locked_or_corrupt_state_directory_stops_the_start(self):
         self.create("in", "out")
@@ -222,7 +226,8 @@ class BadInput(ApplicationCase, SingleNodeCase):
         instance = self.start("count")
         instance.wait_response("get counts a", "ok 2")
         instance.stop()
-        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete", "--topic", f"{self.name}-counts-changelog")
+        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete",
+            "--topic", f"{self.name}-counts-changelog")
         instance.start()
         instance.wait_line("The local state is deleted and restored.")
         instance.wait_response("get counts a", "ok 0")
@@ -230,7 +235,8 @@ class BadInput(ApplicationCase, SingleNodeCase):
     def test_a_full_disk_stops_the_start(self):
         os.makedirs(directory := os.path.join(self.directory, "full", self.name))
         os.symlink("/dev/full", os.path.join(directory, "martlet-process-id.tmp"))
-        self.assert_fails(self.start("count", state_dir=os.path.dirname(directory)), "No space left on device", directory)
+        self.assert_fails(self.start("count", state_dir=os.path.dirname(directory)),
+                          "No space left on device", directory)
 
     def test_a_topology_that_orphans_state_needs_an_override(self):
         self.create("in", "out")

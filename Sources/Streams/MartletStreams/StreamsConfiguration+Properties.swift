@@ -92,10 +92,12 @@ extension StreamsConfiguration {
         case "statestore.uncommitted.max.bytes": runtime.uncommittedBytes = try bytes()
         case "statestore.memory.max.bytes": runtime.storeMemoryBytes = try bytes()
         case "application.server":
-            guard let address = try? ServerAddress(property.value) else {
+            do {
+                let address = try ServerAddress(property.value)
+                runtime.applicationServer = HostInfo(host: address.host, port: address.port)
+            } catch {
                 throw property.invalid("must be host:port")
             }
-            runtime.applicationServer = HostInfo(host: address.host, port: address.port)
         case "task.timeout.ms": runtime.taskTimeout = try property.timeout()
         case "max.poll.interval.ms": runtime.maxPollInterval = try property.timeout()
         case "missing.topic.timeout.ms": runtime.missingTopicTimeout = try property.timeout()

@@ -115,11 +115,14 @@ final class SimulatedInstance: @unchecked Sendable {
     /// Adds a thread if the instance has only one, and removes one otherwise.
     func changeThreadCount() {
         control?.post { [self] in
-            // Both methods throw only if the instance is stopping or is already removing a thread.
-            if status?.current.metrics.threads.count == 1 {
-                _ = try? instance?.addThread()
-            } else {
-                try? instance?.removeThread { _ in }
+            do {
+                if status?.current.metrics.threads.count == 1 {
+                    try instance?.addThread()
+                } else {
+                    try instance?.removeThread { _ in }
+                }
+            } catch {
+                settings.log(.info, "The thread count stays the same. \(error)")
             }
         }
     }

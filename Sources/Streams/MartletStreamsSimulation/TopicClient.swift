@@ -48,6 +48,17 @@ final class TopicClient: @unchecked Sendable {
         return try result.get()
     }
 
+    /// Waits like `wait`, and returns nil after a failure. The caller polls until its own deadline.
+    private func attempt<Value>(
+        _ start: @escaping (@escaping (Result<Value, ClientError>) -> Void) -> Void
+    ) -> Value? {
+        do {
+            return try wait(start)
+        } catch {
+            return nil
+        }
+    }
+
     func createTopics(_ names: [String], partitions: Int32) throws(ClientError) {
         var request = CreateTopicsRequest()
         request.timeoutMs = 10_000
@@ -61,8 +72,11 @@ final class TopicClient: @unchecked Sendable {
         let reply = try wait { [self] in producer.call(OutgoingRequest(request), to: .any, then: $0)
         }
         var reader = ByteReader(reply.body)
-        guard let response = try? CreateTopicsResponse(from: &reader, version: reply.version) else {
-            throw .rejected(.unknownServerError, message: "The CreateTopics response is malformed.")
+        let response: CreateTopicsResponse
+        do {
+            response = try CreateTopicsResponse(from: &reader, version: reply.version)
+        } catch {
+            throw .malformedResponse(api: "CreateTopics", error)
         }
         if let topic = response.topics.first(where: { $0.errorCode != .none }) {
             throw .rejected(topic.errorCode, message: topic.errorMessage)
@@ -100,20 +114,20 @@ final class TopicClient: @unchecked Sendable {
 
     /// Returns the high watermarks of all partitions of the topics, or nil if some are not available.
     func endOffsets(of topics: [String]) -> [TopicPartition: Int64]? {
-        guard let leaders = try? wait({ [self] in cluster.fetchLeaders(of: topics, then: $0) }),
+        guard let leaders = attempt({ [self] in cluster.fetchLeaders(of: topics, then: $0) }),
             leaders.count == Set(topics).count
         else { return nil }
         let partitions = leaders.flatMap { topic, leaders in
             leaders.indices.map { TopicPartition(Identifier(topic), Int32($0)) }
         }
-        let ends = try? wait { [self] in cluster.fetchEndOffsets(of: partitions, then: $0) }
+        let ends = attempt { [self] in cluster.fetchEndOffsets(of: partitions, then: $0) }
         return ends?.count == partitions.count ? ends : nil
     }
 
     /// Returns true if the group has committed the end of every partition of the topics.
     func isConsumed(_ topics: [String]) -> Bool {
         guard let before = endOffsets(of: topics),
-            let committed = try? wait({ [self] in
+            let committed = attempt({ [self] in
                 cluster.fetchCommittedOffsets(of: before.keys.sorted(), then: $0)
             })
         else { return false }

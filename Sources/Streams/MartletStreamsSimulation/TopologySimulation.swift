@@ -15,7 +15,8 @@ public import StreamsRuntime
 /// var simulation = TopologySimulation(topology, applicationID: "word-count")
 /// try simulation.addInput(lines, to: "lines", key: .string, value: .string)
 /// for seed in 1...20 as ClosedRange<UInt64> {
-///     let counts = try simulation.run(seed: seed, reading: ["counts"]).records(in: "counts", key: .string, value: .int64)
+///     let output = try simulation.run(seed: seed, reading: ["counts"])
+///     let counts = try output.records(in: "counts", key: .string, value: .int64)
 ///     #expect(counts.last { $0.key == "kafka" }?.value == 42)
 /// }
 /// ```

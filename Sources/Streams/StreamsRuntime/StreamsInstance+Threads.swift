@@ -13,11 +13,11 @@ extension StreamsInstance {
         else {
             throw ApplicationError(
                 .invalidState,
-                "A thread can be added only to a running application with fewer than \(RuntimeOptions.threadsMax) threads."
+                "Adding a thread requires a running application with fewer than \(RuntimeOptions.threadsMax) threads."
             )
         }
         let runtime = try environment.processingLoop(index)
-        let member = GroupMember(thread: index, context: context, cluster: cluster)
+        let member = try GroupMember(thread: index, context: context, cluster: cluster)
         let handle = ThreadHandle(
             cell: LoopBound(ThreadCell(), on: runtime.loop), member: member, now: loop.now)
         threads[index] = handle

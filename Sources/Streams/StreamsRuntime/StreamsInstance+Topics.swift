@@ -59,7 +59,7 @@ extension StreamsInstance {
             guard !new.isEmpty else { return }
             return log.write(
                 .warning,
-                "Topics \(new.sorted()) now match a source pattern. To read them, stop all instances and start them again."
+                "Topics \(new.sorted()) now match a source pattern. To read them, stop all instances and restart."
             )
         }
         guard let empty = plan.subtopologies.first(where: { topics[$0.id]?.isEmpty != false })

@@ -160,7 +160,7 @@ package final class StreamsInstance {
                 failure
                 ?? ApplicationError(
                     .timedOut,
-                    "Threads \(running) did not stop within the close timeout. A processor is blocked, or the brokers are "
+                    "Threads \(running) did not stop in time. A processor is blocked, or the brokers are "
                         + "unreachable. The records since their last commit will be processed again."
                 )
         }

@@ -1,5 +1,4 @@
 import MartletStreams
-import Platform
 
 /// The topologies of the process tests. Each reads `<application.id>-in` and writes `<application.id>-out`.
 enum Scenario {
@@ -73,7 +72,8 @@ enum Scenario {
             ClosureProcessor<String, Int> { record in
                 let number = record.value ?? 0
                 if number == 13 { throw ScenarioError("Unlucky.") }
-                if number < 0 { SystemThread.sleep(for: .milliseconds(-number)) }
+                let end = ContinuousClock.now + .milliseconds(-number)
+                while ContinuousClock.now < end {}
                 try context.forward(
                     record.withValue(
                         number == 14 ? String(repeating: "x", count: 2 << 20) : String(number)))

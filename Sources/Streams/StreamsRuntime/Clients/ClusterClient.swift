@@ -76,7 +76,8 @@ package final class ClusterClient {
             }
             call(request, to: .node(node)) {
                 [weak self] (result: Result<Reply<Response>, ClientError>) in
-                let code = (try? errorCode(result.get().response)) ?? .coordinatorNotAvailable
+                var code = ErrorCode.coordinatorNotAvailable
+                if case .success(let reply) = result { code = errorCode(reply.response) }
                 if code == .notCoordinator || code == .coordinatorNotAvailable {
                     self?.coordinator = nil
                 }

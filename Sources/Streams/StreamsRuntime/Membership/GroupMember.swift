@@ -18,8 +18,8 @@ final class GroupMember {
     private let loop: any EventLoop
     private var timer: TimerID?
 
-    init(thread index: Int, context: InstanceContext, cluster: ClusterClient) {
-        let join = StreamsGroupHeartbeatRequest(joining: context, thread: index)
+    init(thread index: Int, context: InstanceContext, cluster: ClusterClient) throws {
+        let join = try StreamsGroupHeartbeatRequest(joining: context, thread: index)
         machine = MembershipStateMachine(
             join: join, options: context.settings.runtime,
             seed: context.environment.control.entropy.next())
@@ -82,7 +82,13 @@ final class GroupMember {
         }
         cluster.callCoordinator(OutgoingRequest(request), errorCode: errorCode) {
             [weak self, memberID] result in
-            self?.handle { $0.described(try? result.get().response.member(memberID), now: $1) }
+            self?.handle { machine, now in
+                switch result {
+                case .success(let reply):
+                    machine.described(reply.response.member(memberID), now: now)
+                case .failure: machine.described(nil, now: now)
+                }
+            }
         }
     }
 }

@@ -7,7 +7,7 @@ internal import WireMessages
 
 extension StreamsGroupHeartbeatRequest {
     /// Creates the request with which a thread joins the group.
-    init(joining context: InstanceContext, thread index: Int) {
+    init(joining context: InstanceContext, thread index: Int) throws {
         self.init()
         let options = context.settings.runtime
         groupID = Identifier(context.settings.applicationID)
@@ -18,11 +18,12 @@ extension StreamsGroupHeartbeatRequest {
         userEndpoint = options.applicationServer.map { .init(host: $0.host, port: $0.port) }
         clientTags = Self.pairs(options.clientTags)
         topology = .init(
-            epoch: 0, subtopologies: context.plan.subtopologies.map { Self.describe($0, context) })
+            epoch: 0,
+            subtopologies: try context.plan.subtopologies.map { try Self.describe($0, context) })
         setOwnedTasks([:])
     }
 
-    private static func describe(_ part: StreamsCore.Subtopology, _ context: InstanceContext)
+    private static func describe(_ part: StreamsCore.Subtopology, _ context: InstanceContext) throws
         -> Subtopology
     {
         let repartitions = part.repartitionSourceTopics.map(\.name)
@@ -34,19 +35,19 @@ extension StreamsGroupHeartbeatRequest {
                 replicationFactor: context.settings.runtime.replicationFactor ?? -1,
                 topicConfigs: pairs(topic.configs))
         }
-        func indexes(of names: [String], in group: [SourceTopics]) -> [Int16] {
-            names.indices.filter { index in
-                group.contains { (try? $0.contains(names[index])) == true }
+        func indexes(of names: [String], in group: [SourceTopics]) throws -> [Int16] {
+            try names.indices.filter { index in
+                try group.contains { try $0.contains(names[index]) }
             }.map(Int16.init(clamping:))
         }
-        return Subtopology(
+        return try Subtopology(
             subtopologyID: Identifier(String(part.id)),
             sourceTopics: sources.map { Identifier($0) },
             sourceTopicRegex: [], stateChangelogTopics: part.changelogTopics.map(info),
             repartitionSinkTopics: part.repartitionSinkTopics.map { Identifier($0) },
             repartitionSourceTopics: part.repartitionSourceTopics.map(info),
             copartitionGroups: part.copartitionGroups.map {
-                CopartitionGroup(
+                try CopartitionGroup(
                     sourceTopics: indexes(of: sources, in: $0), sourceTopicRegex: [],
                     repartitionSourceTopics: indexes(of: repartitions, in: $0))
             })

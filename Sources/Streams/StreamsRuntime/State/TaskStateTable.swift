@@ -68,8 +68,11 @@ final class TaskStateTable {
         do {
             return try TaskState(stores: stores, persistentBackend: backend)
         } catch {
-            // The first error describes the problem.
-            try? backend.close()
+            do {
+                try backend.close()
+            } catch {
+                log.write(.warning, "The state of task \(id) did not close cleanly: \(error)")
+            }
             throw error
         }
     }

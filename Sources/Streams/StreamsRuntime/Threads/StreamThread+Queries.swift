@@ -85,7 +85,7 @@ extension QueryError {
     static func notPresent(_ store: String, _ task: StreamTaskID) -> QueryError {
         QueryError(
             .notPresent,
-            "This instance does not have partition \(task.partition) of store \(store). Locate the key, and query its host."
+            "Partition \(task.partition) of store \(store) is not local. Locate the key, and query its host."
         )
     }
 }
