@@ -12,6 +12,7 @@ from certificates import encrypt
 from cluster import Cluster, run
 
 STORE_PASSWORD, KEY_PASSWORD = "store-secret", "key-secret"
+PROGRAM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "ChangeKeyPassword.java")
 
 
 def keytool(*arguments):
@@ -32,7 +33,7 @@ class JavaStores(unittest.TestCase):
                              "-certfile", certificates.authority, "-passout", "pass:secret", "-out", source)
         keytool("-importkeystore", "-srckeystore", source, "-srcstorepass", "secret", "-srcalias", "own",
                 "-destkeystore", path, "-deststoretype", kind, "-deststorepass", STORE_PASSWORD,
-                "-destkeypass", KEY_PASSWORD)
+                "-destkeypass", STORE_PASSWORD if kind == "PKCS12" else KEY_PASSWORD)
         keytool("-importcert", "-alias", "ca", "-file", certificates.authority, "-keystore", path, "-storetype", kind,
                 "-storepass", STORE_PASSWORD)
         return path
@@ -78,6 +79,17 @@ class JavaStores(unittest.TestCase):
         done = self.tool("topics", "--create", "--topic", "t", settings=self.settings(path, "JCEKS"))
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("Check ssl.key.password", self.error(**self.settings(path) | {"ssl.key.password": "wrong"}))
+
+    @unittest.skipUnless(shutil.which("javac"), "the JDK is not installed")
+    def test_pkcs12_key_with_its_own_password_is_decrypted(self):
+        path = self.store("admin", "PKCS12", self.certificates.path("admin.p12"))
+        subprocess.run(["java", "-XX:TieredStopAtLevel=1", "-Xmx128m", PROGRAM, path, STORE_PASSWORD, KEY_PASSWORD],
+                       check=True, timeout=120)
+        settings = self.settings(path, "PKCS12") | {"ssl.truststore.password": STORE_PASSWORD}
+        done = self.tool("topics", "--list", settings=settings)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        for name in "ssl.key.password", "ssl.keystore.password":
+            self.assertIn("Check the password", self.error(**settings | {name: "wrong"}))
 
     def test_wrong_passwords_are_named_in_the_error(self):
         self.assertIn("the password is incorrect", self.error(**{"ssl.keystore.password": "wrong"}))

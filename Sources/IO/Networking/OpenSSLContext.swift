@@ -102,7 +102,8 @@ final class TLSConfigSnapshot: @unchecked Sendable {
         let isLoaded = unsafe source.bytes.withUnsafeBytes { bytes in
             source.isPEM
                 ? unsafe ctls_use_pem(context, bytes.baseAddress, bytes.count, source.password)
-                : unsafe ctls_use_pkcs12(context, bytes.baseAddress, bytes.count, source.password)
+                : unsafe ctls_use_pkcs12(
+                    context, bytes.baseAddress, bytes.count, source.password, settings.keyPassword)
         }
         guard isLoaded != 0 else {
             throw source.loadError(

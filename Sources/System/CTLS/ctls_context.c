@@ -119,7 +119,7 @@ int ctls_use_pem(ctls_context *context, const void *text, size_t size, const cha
     return is_installed;
 }
 
-/// Opens a PKCS#12 file: its first key, if it has one, and all certificates.
+/// Opens a PKCS#12 file: all certificates and, unless `key` is null, its first key if it has one.
 static int open_pkcs12(
     const void *bytes, size_t size, const char *password, EVP_PKEY **key,
     STACK_OF(X509) **certificates) {
@@ -144,12 +144,44 @@ static int open_pkcs12(
     return *certificates != NULL;
 }
 
+/// Returns the first private key of a PKCS#12 file that `password` decrypts, or null. Java stores each key in an
+/// encrypted bag inside an unencrypted safe, and the bag's password may differ from the file's.
+static EVP_PKEY *decrypt_pkcs12_key(const void *bytes, size_t size, const char *password) {
+    const unsigned char *at = bytes;
+    PKCS12 *store = d2i_PKCS12(NULL, &at, (long)size);
+    STACK_OF(PKCS7) *safes = store ? PKCS12_unpack_authsafes(store) : NULL;
+    EVP_PKEY *key = NULL;
+    for (int i = 0; !key && i < sk_PKCS7_num(safes); i++) {
+        PKCS7 *safe = sk_PKCS7_value(safes, i);
+        STACK_OF(PKCS12_SAFEBAG) *bags = PKCS7_type_is_data(safe) ? PKCS12_unpack_p7data(safe) : NULL;
+        for (int j = 0; !key && j < sk_PKCS12_SAFEBAG_num(bags); j++) {
+            const PKCS12_SAFEBAG *bag = sk_PKCS12_SAFEBAG_value(bags, j);
+            if (PKCS12_SAFEBAG_get_nid(bag) != NID_pkcs8ShroudedKeyBag) continue;
+            PKCS8_PRIV_KEY_INFO *info = PKCS12_decrypt_skey(bag, password, -1);
+            if (info) key = EVP_PKCS82PKEY(info);
+            PKCS8_PRIV_KEY_INFO_free(info);
+        }
+        sk_PKCS12_SAFEBAG_pop_free(bags, PKCS12_SAFEBAG_free);
+    }
+    sk_PKCS7_pop_free(safes, PKCS7_free);
+    PKCS12_free(store);
+    return key;
+}
+
 int ctls_use_pkcs12(
-    ctls_context *context, const void *bytes, size_t size, const char *password) {
+    ctls_context *context, const void *bytes, size_t size, const char *password,
+    const char *key_password) {
     ERR_clear_error();
     EVP_PKEY *key = NULL;
     STACK_OF(X509) *certificates = NULL;
     int is_installed = open_pkcs12(bytes, size, password, &key, &certificates);
+    if (!is_installed && key_password && !key) {
+        sk_X509_pop_free(certificates, X509_free);
+        certificates = NULL;
+        ERR_clear_error();
+        is_installed = open_pkcs12(bytes, size, password, NULL, &certificates) &&
+                       (key = decrypt_pkcs12_key(bytes, size, key_password));
+    }
     if (is_installed && !key) {
         ERR_raise(ERR_LIB_SSL, SSL_R_NO_PRIVATE_KEY_ASSIGNED);
         is_installed = 0;
@@ -183,10 +215,8 @@ int ctls_trust_pem(ctls_context *context, const void *text, size_t size) {
 int ctls_trust_pkcs12(
     ctls_context *context, const void *bytes, size_t size, const char *password) {
     ERR_clear_error();
-    EVP_PKEY *key = NULL;
     STACK_OF(X509) *certificates = NULL;
-    int is_open = open_pkcs12(bytes, size, password, &key, &certificates);
-    EVP_PKEY_free(key);
+    int is_open = open_pkcs12(bytes, size, password, NULL, &certificates);
     if (is_open) return trust(context, certificates);
     sk_X509_pop_free(certificates, X509_free);
     return 0;

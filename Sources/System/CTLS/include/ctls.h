@@ -25,7 +25,9 @@ ctls_context *ctls_make_context(void);
 void ctls_free_context(ctls_context *context);
 /// Loads the private key and the certificate chain from a PEM text. The chain may be in any order.
 int ctls_use_pem(ctls_context *context, const void *text, size_t size, const char *password);
-int ctls_use_pkcs12(ctls_context *context, const void *bytes, size_t size, const char *password);
+/// Loads a PKCS#12 file. `key_password`, which may be null, decrypts the private key if `password` does not.
+int ctls_use_pkcs12(
+    ctls_context *context, const void *bytes, size_t size, const char *password, const char *key_password);
 /// Adds these certificates as trust anchors. Also returns 0 if there are none.
 int ctls_trust_pem(ctls_context *context, const void *text, size_t size);
 int ctls_trust_pkcs12(ctls_context *context, const void *bytes, size_t size, const char *password);
