@@ -63,6 +63,6 @@ public protocol IdentityProvider: AnyObject, Sendable {
     /// Checks that the keytab has a key for the login's principal. May block on disk I/O, but never contacts the KDC.
     func makeKerberosAcceptor(_ login: KerberosLogin) throws(LoginError) -> any KerberosAcceptor
 
-    /// Throws unless the operator allows this process to fetch tokens or signing keys from `url`.
+    /// Throws unless this process may fetch tokens or signing keys from `url` and has the library to do so.
     func checkAllowed(oauthURL url: String) throws(LoginError)
 }

@@ -26,6 +26,9 @@ public final class CurlHTTPClient: HTTPTransport {
         idleSessionsMax = concurrencyMax
     }
 
+    /// Throws if libcurl cannot be loaded. May block on disk I/O.
+    public func checkAvailable() throws(HTTPClientError) { _ = try CurlSession() }
+
     public func send(
         _ request: HTTPClientRequest,
         completion: @escaping @Sendable (Result<HTTPClientResponse, HTTPClientError>) -> Void

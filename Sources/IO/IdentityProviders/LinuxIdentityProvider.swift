@@ -71,7 +71,15 @@ public final class LinuxIdentityProvider: IdentityProvider {
         try KeytabAcceptor(login, on: serverPool)
     }
 
-    public func checkAllowed(oauthURL url: String) throws(LoginError) { try allowedURLs.check(url) }
+    public func checkAllowed(oauthURL url: String) throws(LoginError) {
+        try allowedURLs.check(url)
+        // Without libcurl the node would start and then fail every authentication.
+        do throws(HTTPClientError) {
+            try http.checkAvailable()
+        } catch {
+            throw LoginError(error.description)
+        }
+    }
 
     private func tokenCache(for endpoint: OAuthTokenEndpoint) -> OAuthTokenCache {
         tokenCaches.withLock { caches in

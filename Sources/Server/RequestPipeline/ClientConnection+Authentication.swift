@@ -82,10 +82,18 @@ extension ClientConnection {
             ])
     }
 
+    /// The current SASL settings of the connection's listener, or nil if it has none or has been removed.
+    private var listenerAuthConfig: NodeAuthConfig.ListenerAuthConfig? {
+        server.context.node.authConfig.serverConfig(of: server.listener.name)
+    }
+
     /// Starts authentication with the mechanism from a SaslHandshake request, and returns the response's error code.
     package func beginAuthentication(_ mechanism: String, isFramed: Bool) -> ErrorCode {
         let nonce = SASLNonce.make { server.context.node.world.entropy.next() }
         let wasAuthenticated = identity.login?.identity != nil
+        // Use the current settings, so that a client cannot renew its session with a revoked password or mechanism.
+        guard let current = listenerAuthConfig else { return .illegalSaslState }
+        identity.login?.config = current.saslSettings
         guard
             let error = identity.login?.handshake(
                 mechanism, isFramed: isFramed, nonce: nonce, at: connection.loop.now)
@@ -102,9 +110,11 @@ extension ClientConnection {
     package func process(
         token: SharedBytes, completion: @escaping (SASLServerAuthenticator.Outcome) -> Void
     ) {
-        guard let mechanism = identity.login?.pendingMechanism,
-            let authConfig = server.context.node.authConfig.serverConfig(of: server.listener.name)
-        else { preconditionFailure("A SASL token arrived on a listener without SASL.") }
+        guard let authConfig = listenerAuthConfig else {
+            let cause = "The listener has been removed."
+            return completion(.rejected(clientMessage: cause, cause: cause))
+        }
+        let mechanism = identity.login?.pendingMechanism
         if mechanism == .gssapi, let kerberos = authConfig.kerberos {
             return process(token: token, with: kerberos, completion: completion)
         }

@@ -47,7 +47,8 @@ public struct SASLServerAuthenticator: Sendable {
     /// The minimum interval between the starts of two re-authentications.
     static let reauthenticationIntervalMin = Duration.seconds(1)
 
-    private let config: SASLListenerConfig
+    /// The listener's settings. A change applies from the next handshake, and does not end the current session.
+    public var config: SASLListenerConfig
     private var phase = Phase.initial
     private var sessionEnd: Instant?
     private var lastReauthentication: Instant?

@@ -47,6 +47,13 @@ extension NodeConfiguration.NodeConfigurationParser {
                 reject(key, allowed: "unset, because Martlet cannot load Java classes")
             }
         }
+        // Ignoring a custom validator would admit tokens that it rejects.
+        for (key, value) in settings.fromFile.sorted(by: { $0.key < $1.key })
+        where key.hasSuffix("sasl.oauthbearer.jwt.validator.class") && !value.isEmpty
+            && !value.hasPrefix("org.apache.kafka.common.security.oauthbearer.")
+        {
+            reject(key, allowed: "unset, because Martlet cannot load Java classes")
+        }
     }
 
     /// Whether `name` is one of Kafka's OAUTHBEARER callback handlers, whose behavior is built into Martlet.

@@ -22,7 +22,9 @@ enum SaslHandshakeHandler {
         }
         response.errorCode = connection.beginAuthentication(
             request.mechanism, isFramed: context.version >= 1)
-        if response.errorCode != .illegalSaslState { response.mechanisms = login.mechanismNames }
+        if response.errorCode != .illegalSaslState {
+            response.mechanisms = connection.identity.login?.mechanismNames ?? []
+        }
         // A failed handshake closes the connection only if the client is not already authenticated.
         guard response.errorCode != .none, login.identity == nil else {
             context.respond(response)

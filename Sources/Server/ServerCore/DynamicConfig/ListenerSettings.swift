@@ -19,7 +19,7 @@ struct ListenerSettings: Sendable {
             return ListenerSettings(
                 configuration: next, security: nextSecurity, authConfig: authConfig)
         }
-        let nextAuthConfig = NodeAuthConfig(next, world, log)
+        let nextAuthConfig = NodeAuthConfig(next, world, log, replacing: authConfig)
         if let loadError = nextAuthConfig.loadError { throw StartError(loadError) }
         return ListenerSettings(
             configuration: next, security: nextSecurity, authConfig: nextAuthConfig)

@@ -45,26 +45,32 @@ final class JWKSEndpoint: JWKSSource {
     private let state = Mutex(State())
 
     /// Starts the first fetch.
+    ///
+    /// - Parameter previous: The endpoint that this one replaces after a dynamic change. If it has the same URL, its
+    ///   keys stay in use until a fetch succeeds.
     init(
         _ request: HTTPClientRequest, _ schedule: Schedule, http: any HTTPTransport,
-        loop: any EventLoop, log: Log
+        loop: any EventLoop, log: Log, replacing previous: JWKSEndpoint? = nil
     ) {
         self.request = request
         self.schedule = schedule
         self.http = http
         self.loop = loop
         self.log = log
+        if let previous, previous.request.url == request.url {
+            let keys = previous.state.withLock { $0.keys }
+            state.withLock { $0.keys = keys }
+        }
         fetch()
     }
 
-    convenience init(
+    /// Validates the listener's settings and starts the first fetch. Returns nil if `world` has no HTTP client, as in a
+    /// dry run.
+    convenience init?(
         url: String, _ settings: BrokerSettings, listener: String, _ world: NodeEnvironment,
-        _ log: Log
+        _ log: Log, replacing previous: JWKSEndpoint?
     ) throws(LoginError) {
         try world.requireIdentityProvider().checkAllowed(oauthURL: url)
-        guard let http = world.httpClient else {
-            throw LoginError("This environment has no HTTP client.")
-        }
         var request = HTTPClientRequest(url: url)
         do throws(ConfigError) {
             request.tls = try TLSSettings(
@@ -84,7 +90,9 @@ final class JWKSEndpoint: JWKSSource {
         let schedule = Schedule(
             refreshInterval: interval("refresh.ms"), retryBackoff: interval("retry.backoff.ms"),
             retryBackoffMax: interval("retry.backoff.max.ms"))
-        self.init(request, schedule, http: http, loop: world.dataLoops[0], log: log)
+        guard let http = world.httpClient else { return nil }
+        self.init(
+            request, schedule, http: http, loop: world.dataLoops[0], log: log, replacing: previous)
     }
 
     func keys(at now: Instant) -> JWKS { state.withLock { $0.keys } }

@@ -18,7 +18,10 @@ public final class NodeAuthConfig: Sendable {
         private(set) var loadError: String?
 
         /// Reads the listener's settings, its JWKS file and its keytab. May block on disk I/O.
-        init(_ settings: BrokerSettings, listener: String, _ world: NodeEnvironment, _ log: Log) {
+        init(
+            _ settings: BrokerSettings, listener: String, _ world: NodeEnvironment, _ log: Log,
+            replacing previous: ListenerAuthConfig?
+        ) {
             saslSettings = SASLListenerConfig(settings, listener: listener)
             let url = settings.jwksURL(of: listener) ?? ""
             if let path = BrokerSettings.path(ofURL: url) {
@@ -27,7 +30,9 @@ public final class NodeAuthConfig: Sendable {
             }
             do throws(LoginError) {
                 if url.isHTTPURL {
-                    keys = try JWKSEndpoint(url: url, settings, listener: listener, world, log)
+                    keys = try JWKSEndpoint(
+                        url: url, settings, listener: listener, world, log,
+                        replacing: previous?.keys as? JWKSEndpoint)
                 }
                 if saslSettings.mechanisms.contains(.gssapi) {
                     kerberos = try KerberosServerConfig(settings, listener: listener, world)
@@ -45,14 +50,19 @@ public final class NodeAuthConfig: Sendable {
     /// The delay before the response to a failed authentication (KIP-306).
     public let failedAuthenticationDelay: Duration
 
-    init(_ configuration: NodeConfiguration, _ world: NodeEnvironment, _ log: Log) {
+    /// - Parameter previous: The settings before a dynamic change.
+    init(
+        _ configuration: NodeConfiguration, _ world: NodeEnvironment, _ log: Log,
+        replacing previous: NodeAuthConfig? = nil
+    ) {
         let settings = configuration.settings
         var inbound: [String: ListenerAuthConfig] = [:]
         var outbound: [String: SASLClientConfig] = [:]
         for listener in configuration.brokerListeners + configuration.controllerListeners
         where listener.securityProtocol.usesSASL {
             let name = listener.listener
-            inbound[name] = ListenerAuthConfig(settings, listener: name, world, log)
+            inbound[name] = ListenerAuthConfig(
+                settings, listener: name, world, log, replacing: previous?.inbound[name])
         }
         for listener in configuration.nodeListeners
         where configuration.securityProtocols[listener]?.usesSASL == true {
