@@ -130,7 +130,7 @@ let formats: [Target] = [
 
 let stateMachines: [Target] = [
     module("Raft", in: "StateMachines", uses: ["Bytes", "Model", "TextFormats"]),
-    module("Metadata", in: "StateMachines", uses: ["Model", "InternalRecords"]),
+    module("Metadata", in: "StateMachines", uses: ["Model", "InternalRecords", "Configuration"]),
     module(
         "ClientMetrics", in: "StateMachines",
         uses: ["Bytes", "Model", "Compression", "Patterns", "Configuration"]),

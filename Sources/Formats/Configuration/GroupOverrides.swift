@@ -77,7 +77,7 @@ public enum GroupOverrides {
     ) -> ResolvedSetting? {
         guard let setting = Settings.group(name) else { return nil }
         var synonyms: [ResolvedSetting.Synonym] = []
-        if let own = overrides[name] {
+        if let own = overrides[name].flatMap(setting.kind.canonical) {
             synonyms.append(
                 .init(name: name, value: capped(name, own, broker), source: .group))
         }

@@ -36,17 +36,15 @@ enum DeadLetterDestination: Equatable {
                         + "errors.deadletterqueue.auto.create.topics.enable=true.")
             return
         }
-        let overrides = image.dictionary(of: ConfigResource(.topic, name))
-        // Kafka's controller stores a boolean as it was written.
-        guard overrides[Self.enableConfig]?.lowercased() == "true" else {
+        let resource = ConfigResource(.topic, name)
+        guard image.canonicalConfig(Self.enableConfig, of: resource) == "true" else {
             self = .forbidden(
                 reason: "The topic is not a dead-letter topic. Set \(Self.enableConfig)=true on it."
             )
             return
         }
         let number = sourcePartition % Int32(topic.partitionCount)
-        let bytesMax = TopicConfiguration.resolve(
-            "max.message.bytes", overrides: overrides, broker: broker)?.value
+        let bytesMax = image.canonicalConfig("max.message.bytes", of: resource)
         self = .partition(
             PartitionKey(topic.id, number), leader: topic.partition(number)?.leader ?? .none,
             batchBytesMax: bytesMax.flatMap { Int($0) } ?? broker.int("message.max.bytes"))

@@ -53,7 +53,9 @@ public struct ClientMetricsSubscription: Sendable {
     /// Parses the configs `metrics`, `interval.ms` and `match`. Patterns use Java syntax and must match a whole value.
     public init(_ configs: [String: String]) throws(InvalidConfig) {
         metrics = SettingKind.entries(configs["metrics"] ?? "")
-        let interval = configs["interval.ms"] ?? String(Self.defaultIntervalMs)
+        let interval =
+            configs["interval.ms"].map { SettingKind.int.canonical($0) ?? $0 }
+            ?? String(Self.defaultIntervalMs)
         guard let intervalMs = Int32(interval), Self.validIntervalsMs.contains(intervalMs) else {
             throw InvalidConfig(
                 code: .invalidRequest,
@@ -100,8 +102,13 @@ public struct ClientMetricsSubscription: Sendable {
                 case .address: client.address
                 case .port: client.port
                 }
-            // A value that exceeds the pattern's backtracking limit does not match.
-            return value.flatMap { try? pattern.matches($0) } == true
+            guard let value else { return false }
+            do throws(PatternError) {
+                return try pattern.matches(value)
+            } catch {
+                // A value that exceeds the pattern's backtracking limit does not match.
+                return false
+            }
         }
     }
 }

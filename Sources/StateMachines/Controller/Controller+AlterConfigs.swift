@@ -86,7 +86,14 @@ extension Controller {
             wanted[entry.name] = try value(after: entry, in: alteration.resource, present)
         }
         let names = touched.sorted()
+        // Kafka's controller may have stored configs that Martlet rejects. They stay, and must not block other changes.
+        wanted = wanted.filter {
+            touched.contains($0.key) || !Self.isForeign($0.key, $0.value, in: alteration.resource)
+        }
         let checked = try check(wanted, names, of: alteration.resource)
+        if touched.contains(Self.remoteStorageConfig) {
+            try checkRemoteStorageDisabling(of: alteration.resource, checked, draft.image)
+        }
         let kind = alteration.resource.kind
         // Write broker configs even if unchanged: that makes brokers reload keys and certificates (KIP-226).
         let isAlwaysWritten = kind == .broker
@@ -97,8 +104,8 @@ extension Controller {
         }
         clearEligibleReplicas(
             after: alteration.resource,
-            isChanged: checked["min.insync.replicas"]
-                != present["min.insync.replicas"], in: &draft)
+            isChanged: touched.contains("min.insync.replicas")
+                && checked["min.insync.replicas"] != present["min.insync.replicas"], in: &draft)
     }
 
     private func checkResource(
@@ -140,7 +147,7 @@ extension Controller {
                 .invalidRequest, "Null value not supported for : \(entry.name)")
         }
         if entry.operation == .set { return value }
-        guard let setting = setting(entry.name, of: resource), setting.kind == .list else {
+        guard let setting = resource.setting(named: entry.name), setting.kind == .list else {
             let name = entry.operation == .append ? "APPEND" : "SUBTRACT"
             throw ControllerError(
                 .invalidConfig,
@@ -157,14 +164,6 @@ extension Controller {
         return list
     }
 
-    private func setting(_ name: String, of resource: ConfigResource) -> Setting? {
-        switch resource.kind {
-        case .topic: Settings.topic(name)
-        case .group: Settings.group(name)
-        case .clientMetrics: Settings.clientMetrics(name)
-        default: Settings.broker(name)
-        }
-    }
 }
 
 extension ConfigAlteration.Operation {
@@ -222,6 +221,37 @@ extension Controller {
         return checked
     }
 
+    private static let remoteStorageConfig = "remote.storage.enable"
+
+    /// Returns true if a stored config of a topic or group is unknown to Martlet or has a value that it rejects.
+    private static func isForeign(_ name: String, _ value: String, in resource: ConfigResource)
+        -> Bool
+    {
+        guard resource.kind == .topic || resource.kind == .group else { return false }
+        guard let setting = resource.setting(named: name) else { return true }
+        do throws(ConfigError) {
+            _ =
+                try resource.kind == .topic
+                ? TopicConfiguration.check(name, value) : setting.check(value)
+            return false
+        } catch {
+            return true
+        }
+    }
+
+    /// Rejects turning off a topic's tiered storage unless the operator agrees to delete its remote segments (KIP-950).
+    private func checkRemoteStorageDisabling(
+        of resource: ConfigResource, _ configs: [String: String], _ image: MetadataImage
+    ) throws(ControllerError) {
+        guard image.canonicalConfig(Self.remoteStorageConfig, of: resource) == "true",
+            configs["remote.log.delete.on.disable"] != "true"
+        else { return }
+        throw ControllerError(
+            .invalidConfig,
+            "Disabling \(Self.remoteStorageConfig) discards the records that are only in remote "
+                + "storage. To confirm, also set remote.log.delete.on.disable=true.")
+    }
+
     /// Validates a change of `cordoned.log.dirs` (KIP-1066). The controller does not know the paths of a broker's log
     /// directories, so a request that bypasses the broker may only remove entries.
     private func checkCordonedLogDirs(
@@ -250,7 +280,7 @@ extension Controller {
         _ name: String, _ value: String?, of resource: ConfigResource
     ) throws(ControllerError) -> String? {
         if resource.kind == .broker { return try checkBroker(name, value, resource) }
-        guard let setting = setting(name, of: resource) else {
+        guard let setting = resource.setting(named: name) else {
             throw ControllerError(.invalidConfig, "Unknown configuration \(name)")
         }
         guard let value else { return nil }

@@ -13,7 +13,7 @@ extension GroupCoordinatorShard {
         reply.interval = interval(of: group, member, plan, context)
         let settings = context.settings.streams
         func override(_ name: String) -> Int64? {
-            image.config(name, of: ConfigResource(.group, group.id)).flatMap { Int64($0) }
+            image.canonicalConfig(name, of: ConfigResource(.group, group.id)).flatMap { Int64($0) }
         }
         reply.offsetInterval =
             override("streams.task.offset.interval.ms").map { .milliseconds($0) }

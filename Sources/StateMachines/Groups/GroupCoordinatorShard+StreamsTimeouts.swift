@@ -11,7 +11,7 @@ extension GroupCoordinatorShard {
     /// Delays a group's first target assignment until more members have joined, to avoid moving stateful tasks right
     /// after assigning them.
     mutating func delayFirstTarget(of group: Identifier, _ context: inout GroupEventContext) {
-        let own = image.config(
+        let own = image.canonicalConfig(
             "streams.initial.rebalance.delay.ms", of: ConfigResource(.group, group))
         let delay =
             own.flatMap { Int64($0) }.map { .milliseconds($0) }

@@ -18,8 +18,8 @@ public enum BootstrapRecords {
         return [(name: FeatureName.metadataVersion, level: release.level)] + others
     }
 
-    /// Kafka's default level for each feature, and the `metadata.version` from which that default applies. The levels of
-    /// one feature are in ascending order.
+    /// Kafka's default level for each feature, and the `metadata.version` from which that default applies. The levels
+    /// of one feature are in ascending order.
     private static let defaultLevels: [(name: String, level: Int16, since: MetadataVersion)] = [
         (FeatureName.eligibleLeaderReplicas, 1, MetadataVersion(26)),
         (FeatureName.groupVersion, 1, MetadataVersion(22)),

@@ -206,6 +206,19 @@ struct ElectionTests {
         #expect(cluster.partition("safe")?.line == "leader 2 isr 2")
         #expect(cluster.partition("safe")?.recoveryState == .recovering)
     }
+
+    @Test func `an unclean election is enabled by a value in the spelling that Kafka has stored`()
+        throws
+    {
+        var cluster = ControllerFixture()
+        try cluster.start([1, 2])
+        try cluster.create("t", [[1, 2]])
+        let name = "unclean.leader.election.enable"
+        cluster.append([.config(ConfigRecord(.topic, "t", name, " True"))])
+        try cluster.alter("t", isr: [1])
+        try cluster.heartbeat(1, fence: true)
+        #expect(cluster.partition("t")?.line == "leader 2 isr 2")
+    }
 }
 
 @Suite("Eligible leader replicas")

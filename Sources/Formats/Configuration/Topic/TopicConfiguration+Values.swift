@@ -32,8 +32,8 @@ extension TopicConfiguration {
         let age = values.int("retention.ms")
         retention = age < 0 ? nil : .milliseconds(age)
         segmentBatchMax = values.int("segment.bytes")
-        segmentBytes =
-            overrides["internal.segment.bytes"].flatMap { Int($0) } ?? segmentBatchMax
+        let internalSize = overrides["internal.segment.bytes"].flatMap { Int32($0.trimmed) }
+        segmentBytes = internalSize.flatMap { $0 > 0 ? Int($0) : nil } ?? segmentBatchMax
         indexBytes = values.int("segment.index.bytes")
         throttledLeaders = values.throttled("leader.replication.throttled.replicas")
         throttledFollowers = values.throttled("follower.replication.throttled.replicas")

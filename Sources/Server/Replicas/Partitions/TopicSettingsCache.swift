@@ -2,6 +2,7 @@ internal import Configuration
 internal import Metadata
 package import Model
 internal import ServerCore
+internal import Telemetry
 
 /// The effective settings of the topics on one shard, derived from the metadata image and the broker configuration.
 package final class TopicSettingsCache {
@@ -15,8 +16,12 @@ package final class TopicSettingsCache {
 
     func settings(of topic: Identifier) -> TopicSettings {
         if let known = settingsByTopic[topic] { return known }
-        let overrides = context.image.config(of: ConfigResource(.topic, topic))
+        let resource = ConfigResource(.topic, topic)
+        let overrides = context.image.config(of: resource)
         if overrides.isEmpty, let defaultTopicSettings { return defaultTopicSettings }
+        if context.image.canonicalConfig("remote.storage.enable", of: resource) == "true" {
+            warnOfTieredStorage(topic)
+        }
         var texts: [String: String] = [:]
         for (name, value) in overrides { texts[name] = value }
         let topicSettings = TopicSettings(
@@ -29,6 +34,18 @@ package final class TopicSettingsCache {
             settingsByTopic[topic] = topicSettings
         }
         return topicSettings
+    }
+
+    /// Reports a topic that a Kafka controller has made tiered. Its replicas on this broker ignore the local retention
+    /// and hold the whole log, so they are safe as leaders (decision 0089).
+    private func warnOfTieredStorage(_ topic: Identifier) {
+        context.node.log.write(
+            .warn, "tieredTopicStoredLocally", peer: topic.text,
+            [
+                "topic": topic,
+                "cause": "Martlet has no tiered storage. It keeps all retained records on disk.",
+                "remedy": "Check the free disk space, or reassign the topic to Kafka brokers.",
+            ])
     }
 
     /// Discards the cached settings of a topic whose configs have changed or that was deleted.

@@ -139,6 +139,17 @@ extension ReplicaFetcher {
             handleOffsetOutOfRange(partition)
             return
         }
+        if error == .offsetMovedToTieredStorage {
+            // Skipping to the leader's local log would let this replica join the ISR without the remote records. As
+            // leader it would then report a higher log start offset, and Kafka would delete them.
+            context.node.log.write(
+                .error, "tieredReplicaCannotCatchUp", peer: partition.name.topic.text,
+                [
+                    "partition": partition.name,
+                    "cause": "The next records are in remote storage, which Martlet cannot read.",
+                    "remedy": "Reassign the replica to a Kafka broker.",
+                ])
+        }
         delayPartition(partition.key)
     }
 

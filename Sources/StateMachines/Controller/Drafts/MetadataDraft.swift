@@ -34,7 +34,7 @@ struct MetadataDraft {
 
     /// Returns the feature levels and configs that govern changes to the topic's partitions.
     func rules(for topic: Identifier) -> PartitionChangeRules {
-        let own = image.config("min.insync.replicas", of: ConfigResource(.topic, topic))
+        let own = image.canonicalConfig("min.insync.replicas", of: ConfigResource(.topic, topic))
         return PartitionChangeRules(
             metadataVersion: image.metadataVersion,
             hasEligibleLeaderReplicas: image.hasEligibleLeaderReplicas,
@@ -43,7 +43,7 @@ struct MetadataDraft {
 
     /// Returns the topic's effective `unclean.leader.election.enable`.
     func allowsUncleanElection(in topic: Identifier) -> Bool {
-        let own = image.config(
+        let own = image.canonicalConfig(
             "unclean.leader.election.enable", of: ConfigResource(.topic, topic))
         return own.map { $0 == "true" } ?? defaults.allowsUncleanElection
     }
@@ -54,9 +54,9 @@ struct MetadataDraft {
     func flushesBeforeAck(_ topic: Identifier, on broker: BrokerRegistration) -> Bool {
         let name = "log.flush.before.ack"
         let requested =
-            image.config("flush.before.ack", of: ConfigResource(.topic, topic))
-            ?? image.config(name, of: ConfigResource(.broker, "\(broker.id.rawValue)"))
-            ?? image.config(name, of: ConfigResource(.broker, ""))
+            image.canonicalConfig("flush.before.ack", of: ConfigResource(.topic, topic))
+            ?? image.canonicalConfig(name, of: ConfigResource(.broker, "\(broker.id.rawValue)"))
+            ?? image.canonicalConfig(name, of: ConfigResource(.broker, ""))
         return requested.map { $0 == "true" } ?? !broker.acknowledgesBeforeFlush
     }
 

@@ -34,8 +34,9 @@ extension ConsumerGroup {
     /// offloading is enabled (KIP-1263).
     func isOffloaded(_ image: MetadataImage, _ settings: ConsumerGroupSettings) -> Bool {
         guard !members.isEmpty else { return false }
-        let own = image.config("consumer.assignor.offload.enable", of: ConfigResource(.group, id))
-        guard own.map({ $0.lowercased() == "true" }) ?? settings.isOffloadEnabled else {
+        let own = image.canonicalConfig(
+            "consumer.assignor.offload.enable", of: ConfigResource(.group, id))
+        guard own.map({ $0 == "true" }) ?? settings.isOffloadEnabled else {
             return false
         }
         return targetSize(in: image) >= settings.offloadThreshold

@@ -24,11 +24,12 @@ struct EffectiveGroupTimings {
     init<Settings: GroupTimingSettings>(
         of group: Identifier, _ image: MetadataImage, _ settings: Settings
     ) {
-        let overrides = image.config(of: ConfigResource(.group, group))
+        let resource = ConfigResource(.group, group)
         func groupOverride(_ name: String, within bounds: ClosedRange<Duration>) -> Duration? {
-            overrides["\(Settings.kind).\(name)"].flatMap { Int64($0) }.map {
-                min(max(.milliseconds($0), bounds.lowerBound), bounds.upperBound)
-            }
+            image.canonicalConfig("\(Settings.kind).\(name)", of: resource).flatMap { Int64($0) }
+                .map {
+                    min(max(.milliseconds($0), bounds.lowerBound), bounds.upperBound)
+                }
         }
         sessionTimeout =
             groupOverride("session.timeout.ms", within: settings.sessionBounds)

@@ -31,8 +31,9 @@ extension StreamsGroup {
         _ plan: ConfiguredTopology, _ image: MetadataImage, _ settings: StreamsGroupSettings
     ) -> Bool {
         guard !members.isEmpty else { return false }
-        let own = image.config("streams.assignor.offload.enable", of: ConfigResource(.group, id))
-        guard own.map({ $0.lowercased() == "true" }) ?? settings.isOffloadEnabled else {
+        let own = image.canonicalConfig(
+            "streams.assignor.offload.enable", of: ConfigResource(.group, id))
+        guard own.map({ $0 == "true" }) ?? settings.isOffloadEnabled else {
             return false
         }
         return members.count * plan.subtopologies.reduce(0) { $0 + Int($1.taskCount) }

@@ -55,10 +55,12 @@ struct StreamsAssignmentConfig: Equatable {
 
     init(of group: Identifier, _ image: MetadataImage, _ settings: StreamsGroupSettings) {
         let resource = ConfigResource(.group, group)
-        let own = image.config("streams.num.standby.replicas", of: resource).flatMap { Int($0) }
+        let own = image.canonicalConfig("streams.num.standby.replicas", of: resource).flatMap {
+            Int($0)
+        }
         standbys = max(min(own ?? settings.standbys, settings.standbysMax), 0)
         tags =
-            image.config("streams.rack.aware.assignment.tags", of: resource)
+            image.canonicalConfig("streams.rack.aware.assignment.tags", of: resource)
             .map { $0.split(separator: ",").map { Identifier(String($0)) } } ?? settings.tags
     }
 

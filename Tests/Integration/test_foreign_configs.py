@@ -1,0 +1,83 @@
+"""Tests a node whose metadata log has configs that only Kafka's controller would write."""
+
+import glob
+import unittest
+
+from cluster import batch, run
+from test_compatibility_check import CONFIG, NodeCase, RawClient, append, compact, metadata_record, record, until
+
+TOPIC, BROKER, GROUP = 2, 4, 32
+INVALID_CONFIG = 40
+
+
+def config(kind, resource, name, value):
+    return metadata_record(CONFIG, bytes([kind]) + compact(resource) + compact(name) + compact(value))
+
+
+class ForeignConfigs(NodeCase):
+    def start_with(self, *records):
+        """Restarts the node with `records` in its metadata log, and with one record in the topic `t`."""
+        self.cluster.start(60)
+        self.connect()
+        self.client.create_topic("t")
+        self.produce()
+        # The checkpoint of a clean shutdown shows that Martlet was the last to use the directory.
+        self.node.terminate()
+        self.assert_starts()
+        self.node.kill()
+        append(max(glob.glob(f"{self.data}/__cluster_metadata-0/*.log")), *records)
+        self.assert_starts()
+        self.connect()
+
+    def connect(self):
+        self.client = RawClient(self.node.port)
+        self.addCleanup(self.client.close)
+
+    def produce(self):
+        self.client.produce("t", [(0, batch(record(b"v"), 1))])
+
+    def alter(self, kind, resource, configs):
+        return self.client.call("IncrementalAlterConfigs", 1, Resources=[{
+            "ResourceType": kind, "ResourceName": resource,
+            "Configs": [{"Name": name, "Value": value} for name, value in configs.items()]}
+        ])["Responses"][0]["ErrorCode"]
+
+    def test_unknown_and_invalid_configs_are_ignored_and_do_not_block_other_changes(self):
+        self.start_with(
+            config(TOPIC, "t", "message.format.version", "3.0"), config(TOPIC, "t", "segment.bytes", "14"),
+            config(TOPIC, "t", "internal.segment.bytes", "-1"), config(GROUP, "g", "future.setting", "1"),
+            config(GROUP, "g", "share.renew.acknowledge.enable", " FALSE "),
+            config(BROKER, "", "log.retention.ms", "soon"), config(BROKER, "1", "listeners", "nonsense"),
+            config(BROKER, "1", "listener.name.plaintext.max.connections", "${vault:a:b}"))
+        self.produce()
+        self.assertEqual(len(glob.glob(f"{self.data}/t-0/*.log")), 1)
+        self.assertEqual(self.alter(TOPIC, "t", {"retention.ms": "1000000"}), 0)
+        self.assertEqual(self.alter(GROUP, "g", {"share.isolation.level": "read_committed"}), 0)
+        self.assertEqual(self.alter(TOPIC, "t", {"segment.bytes": "14"}), INVALID_CONFIG)
+        described = self.client.call("DescribeConfigs", 4, Resources=[{
+            "ResourceType": GROUP, "ResourceName": "g", "ConfigurationKeys": ["share.renew.acknowledge.enable"]}])
+        self.assertEqual(described["Results"][0]["Configs"][0]["Value"], "false")
+
+    def test_tiered_topic_keeps_its_whole_log_and_is_not_disabled_without_confirmation(self):
+        self.node.write_config(log_retention_check_interval_ms=50)
+        self.start_with(*(config(TOPIC, "t", name, value) for name, value in (
+            ("remote.storage.enable", "True"), ("local.retention.ms", "1"), ("internal.segment.bytes", "1"),
+            ("retention.ms", "-1"))))
+        self.produce()
+        # Retention has run once it has emptied another topic.
+        self.client.create_topic("brief", **{"retention.ms": "1"})
+        self.client.produce("brief", [(0, batch(record(b"v"), 1))])
+        until(lambda: "brief:0:1" in self.earliest(), "retention has run")
+        self.assertIn("t:0:0", self.earliest())
+        self.assertIn("tieredTopicStoredLocally", self.node.tail(200))
+        self.assertEqual(self.alter(TOPIC, "t", {"retention.bytes": "1000000"}), 0)
+        disabling = {"remote.storage.enable": "false"}
+        self.assertEqual(self.alter(TOPIC, "t", disabling), INVALID_CONFIG)
+        self.assertEqual(self.alter(TOPIC, "t", {**disabling, "remote.log.delete.on.disable": "true"}), 0)
+
+    def earliest(self):
+        return run("get-offsets", "--bootstrap-server", self.cluster.bootstrap, "--time", "earliest").stdout.split()
+
+
+if __name__ == "__main__":
+    unittest.main()
