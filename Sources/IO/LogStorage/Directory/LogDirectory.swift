@@ -109,7 +109,7 @@ public final class LogDirectory: Sendable {
         /// The clean shutdown marker with its broker epoch, or nil after an unclean shutdown.
         public var cleanShutdown: CleanShutdownFile.Marker?
         public var recoveryPoints: [TopicPartition: Offset] = [:]
-        /// True if the recovery point checkpoint file is corrupt.
+        /// True if the recovery point checkpoint file is corrupt or has zero length.
         public var areRecoveryPointsLost = false
         /// True if Apache Kafka was the last to use the directory.
         public var wasWrittenByKafka = false
@@ -211,7 +211,9 @@ public final class LogDirectory: Sendable {
         contents.logs.sort { $0.partition < $1.partition }
         (contents.recoveryPoints, contents.wasWrittenByKafka) = try read(
             .recoveryPoint, &contents.checkpointErrors)
-        contents.areRecoveryPointsLost = !contents.checkpointErrors.isEmpty
+        contents.areRecoveryPointsLost =
+            !contents.checkpointErrors.isEmpty
+            || contents.wasWrittenByKafka && contents.recoveryPoints.isEmpty
         contents.logStarts = try read(.logStart, &contents.checkpointErrors).offsets
         (contents.highWatermarks, contents.areHighWatermarksFromKafka) = try read(
             .highWatermark, &contents.checkpointErrors)

@@ -30,6 +30,8 @@ public struct OffsetCheckpoint: Sendable {
     /// Like `read`, but also returns whether Kafka last wrote the file.
     func contents() throws(LogError) -> (offsets: [TopicPartition: Offset], writtenByKafka: Bool) {
         guard let bytes = try file.read() else { return ([:], false) }
+        // Kafka creates its checkpoint files empty, and fills them at the first checkpoint.
+        guard !bytes.isEmpty else { return ([:], true) }
         var offsets: [TopicPartition: Offset] = [:]
         for row in try CheckpointFileFormat.parse(bytes, fieldCount: 3, path: file.path) {
             guard let partition = Int32(row[1]), partition >= 0,

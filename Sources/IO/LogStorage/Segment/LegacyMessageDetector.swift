@@ -9,8 +9,8 @@ package enum LegacyMessageDetector {
     private static let magic = 16
     private static let attributesEnd = 18
 
-    /// Returns the sorted names of the partition directories in `logDirectory` in which a segment starts with a v0 or v1
-    /// message. The scan is read-only, and skips files that a running broker deletes meanwhile.
+    /// Returns the sorted names of the partition directories in `logDirectory` in which a segment starts with a v0 or
+    /// v1 message. The scan is read-only, and skips files that a running broker deletes meanwhile.
     package static func partitions(
         in logDirectory: String, on fileSystem: any FileSystem
     ) throws(LogError) -> [String] {
