@@ -216,6 +216,12 @@ def acls(s):
     grant_acls(s)
 
 
+def enable_dead_letters(s):
+    """Upgrades to the feature levels of Kafka 4.4, which dead-letter topics need."""
+    for feature, level in ("metadata.version", 33), ("share.version", 2):
+        s.admin("UpdateFeatures", FeatureUpdates=[dict(Feature=feature, MaxVersionLevel=level, UpgradeType=1)])
+
+
 def grant_acls(s):
     """Allows `alice` everything and `bob` the usual names, so that mutated requests are partly authorized."""
     grants = [("alice", kind, "kafka-cluster" if kind == 4 else "*", LITERAL) for kind in range(2, 8)]

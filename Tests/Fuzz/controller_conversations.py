@@ -69,7 +69,8 @@ def broker_lifecycle(s):
             ],
         )
     )
-    topic_id = created["Topics"][0]["TopicId"]
+    # The response may belong to a mutated request without topics.
+    topic_id = require(created["Topics"][0] if created["Topics"] else {})["TopicId"]
     for epoch, isr in enumerate([[broker], [broker, s.node]]):
         call(
             "AlterPartition",

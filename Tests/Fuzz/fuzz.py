@@ -16,11 +16,17 @@ import group_conversations
 import log_conversations
 import mutation
 import schemas
+import telemetry_conversations
 from client import ApiCoverage, Client, Route
 from session import GROUP_KEY, SHARE_KEY, TRANSACTION_KEY, Abandoned, Session
 from target import HANG_SECONDS, Finding, Target
 
-CONVERSATIONS = log_conversations.CONVERSATIONS + group_conversations.CONVERSATIONS + admin_conversations.CONVERSATIONS
+CONVERSATIONS = (
+    log_conversations.CONVERSATIONS
+    + group_conversations.CONVERSATIONS
+    + admin_conversations.CONVERSATIONS
+    + telemetry_conversations.CONVERSATIONS
+)
 # The node count of a round's cluster, whether it requires authentication, and whether its quorum is dynamic.
 CLUSTERS = [(1, True, False), (3, False, True), (1, False, True), (3, True, False)]
 DISRUPTIVE_CONVERSATIONS = [admin_conversations.internal_topic_changes] * 2 + controller_conversations.CONVERSATIONS
@@ -115,6 +121,8 @@ class Round:
     def prepare(self):
         s = self.session("setup")
         admin_conversations.grant_acls(s)
+        if self.number % 4 != 3:
+            admin_conversations.enable_dead_letters(s)
         for key_type, key in (GROUP_KEY, "a"), (TRANSACTION_KEY, "a"), (SHARE_KEY, "a:AAAAAAAAAAAAAAAAAAAAAg:0"):
             s.admin("FindCoordinator", KeyType=key_type, CoordinatorKeys=[key])
 

@@ -278,7 +278,11 @@ def consume_shared(s, group, member, topic):
 
 
 def share_group(s):
-    topic, (group, node) = s.topic(), open_group(s, **{"share.auto.offset.reset": "earliest"})
+    overrides = {"share.auto.offset.reset": "earliest"}
+    if s.rng.random() < 0.7:
+        overrides["errors.deadletterqueue.topic.name"] = "dlq.fuzz"
+        overrides["errors.deadletterqueue.copy.record.enable"] = s.rng.choice(["true", "false"])
+    topic, (group, node) = s.topic(), open_group(s, **overrides)
     member = Member(s, "ShareGroupHeartbeat", group, node)
     member.id = base64.urlsafe_b64encode(s.uuid()).decode().rstrip("=")
     altered = [dict(TopicName=topic.name, Partitions=[dict(StartOffset=s.sometimes("int64", 0, rate=0.5))])]

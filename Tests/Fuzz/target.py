@@ -53,6 +53,8 @@ SETTINGS = {
     "request.timeout.ms": 10_000,
     "broker.session.timeout.ms": 9_000,
     "connection.failed.authentication.delay.ms": 0,
+    "client.telemetry.enable": "true",
+    "errors.deadletterqueue.auto.create.topics.enable": "true",
 }
 
 
