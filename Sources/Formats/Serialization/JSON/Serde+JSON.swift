@@ -3,8 +3,8 @@ import TextFormats
 extension Serde where Value: Codable & SendableMetatype {
     /// Returns a serde that represents a `Codable` value as compact JSON.
     ///
-    /// Equal values have equal bytes, as partitioning and joins require: the serializer sorts the members of objects and
-    /// the elements of sets. It throws ``SerializationError`` for NaN and infinity. The deserializer throws
+    /// Equal values have equal bytes, as partitioning and joins require: the serializer sorts the members of objects
+    /// and the elements of sets. It throws ``SerializationError`` for NaN and infinity. The deserializer throws
     /// ``SerializationError`` for invalid JSON or more than 64 levels of nesting, and `DecodingError` if the JSON does
     /// not match the type.
     public static func json() -> Serde {
