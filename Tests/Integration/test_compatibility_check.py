@@ -86,8 +86,12 @@ class NodeCase(unittest.TestCase):
         self.node = self.cluster.nodes[1]
         self.data = self.node.properties["log.dirs"]
 
-    def assert_rejected(self, *words):
+    def assert_rejected(self, *words, is_predicted=True):
+        """`is_predicted` is false if `migrate check` needs the running cluster to find the cause."""
         before = fingerprint(self.data)
+        if is_predicted:
+            checked = run("migrate", "check", "--config", self.node.config, check=False)
+            self.assertEqual(checked.returncode, 3, checked.stdout + checked.stderr)
         done = subprocess.run([BINARY, "server-start", self.node.config], capture_output=True, text=True, timeout=60)
         self.assertEqual(done.returncode, 1, done.stderr)
         for word in (*words, "No file was changed."):
@@ -161,6 +165,13 @@ class UnsupportedDirectories(NodeCase):
             metadata_record(TOPIC, compact("gone") + TOPIC_ID), tiering("gone", "true"),
             metadata_record(REMOVE_TOPIC, TOPIC_ID))
         self.assert_starts()
+
+    def test_checkpoint_files_of_zero_length_are_not_reported_as_corrupt(self):
+        for name in "recovery-point", "replication", "log-start", "cleaner":
+            open(f"{self.data}/{name}-offset-checkpoint", "w").close()
+        self.assert_starts()
+        self.assertNotIn("checkpointCorrupt", self.node.tail(200))
+        self.assertEqual(len(read_batches(self.orders)), 1)
 
     def test_old_message_format_in_a_directory_from_kafka_is_rejected(self):
         self.mark_as_used_by_kafka()
@@ -245,7 +256,7 @@ class UnsupportedClusters(NodeCase):
         for name, level in (("metadata.version", 34), ("group.version", 2), ("future.version", 1)):
             with self.subTest(name):
                 self.respond_once({"metadata.version": 33, name: level})
-                self.assert_rejected("runs a newer version", f"{name} is {level}")
+                self.assert_rejected("runs a newer version", f"{name} is {level}", is_predicted=False)
 
     def test_cluster_with_the_levels_of_kafka_4_4_is_accepted(self):
         self.respond_once({"metadata.version": 33, "share.version": 2, "kraft.version": 1})

@@ -144,7 +144,9 @@ enum ServerStart {
     private static func checkCompatibility(
         _ configuration: NodeConfiguration, _ transport: LinuxTransport, log: Log
     ) throws {
-        let check = CompatibilityCheck(configuration, on: LinuxFileSystem(), log: log)
+        let check = CompatibilityCheck(configuration, on: LinuxFileSystem()) { directory, cause in
+            log.debug("compatibilityCheckSkipped", ["directory": directory, "cause": cause])
+        }
         try check.checkDirectories()
         guard check.hasOtherControllers else { return }
         let loop = try EpollLoop(name: "feature-probe")
@@ -156,6 +158,31 @@ enum ServerStart {
         try loop.start()
         loop.join()
         if let error = rejection.withLock({ $0 }) { throw error }
+    }
+
+    /// Runs the startup checks that neither write, lock nor connect, so that Kafka may be running on the directories.
+    static func dryRun(_ configuration: NodeConfiguration) -> StartupDryRun {
+        let skipped = Mutex<[String]>([])
+        let check = CompatibilityCheck(configuration, on: LinuxFileSystem()) { directory, cause in
+            skipped.withLock { $0.append("\(directory): \(cause)") }
+        }
+        var rejection: String?
+        do {
+            try check.checkDirectories()
+            let loop = try EpollLoop(name: "dry-run")
+            var world = NodeEnvironment(
+                fileSystem: LinuxFileSystem(), transport: LinuxTransport { _ in },
+                entropy: LinuxEntropy(), dataLoops: [loop], metadataLoop: loop,
+                controllerListenerLoop: nil, httpLoop: nil)
+            world.identityProvider = LinuxIdentityProvider(
+                allowedURLs: JavaOptions.allowedOAuthURLs, warn: { _ in })
+            try BrokerServer.checkSecurity(
+                configuration, world: world,
+                logging: Logging(clock: { SystemClock.wall() }, sink: { _ in }))
+        } catch {
+            rejection = "\(error)"
+        }
+        return StartupDryRun(rejection: rejection, skipped: skipped.withLock { $0 })
     }
 
     /// The exit code of the process. The first code that is set wins.

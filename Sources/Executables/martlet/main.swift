@@ -11,5 +11,5 @@ if let words = Tools.serverArguments(CommandLine.arguments) {
     HostProcess.exit(ServerStart.run(words))
 }
 Tools.prepare(CommandLine.arguments)
-let code = await Tools.run(CommandLine.arguments, on: .linux())
+let code = await Tools.run(CommandLine.arguments, on: .linux(dryRunStartup: ServerStart.dryRun))
 HostProcess.exit(code)

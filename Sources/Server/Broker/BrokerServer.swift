@@ -30,6 +30,20 @@ public final class BrokerServer: Sendable {
     private let socketServer: SocketServer
     private let metricsListener: (any Listener)?
 
+    /// Loads the keys, certificates, keytabs and principal mapping rules as `start` does, and discards them.
+    ///
+    /// - Throws: The error with which `start` would fail.
+    public static func checkSecurity(
+        _ configuration: NodeConfiguration, world: NodeEnvironment, logging: Logging
+    ) throws(StartError) {
+        let security = try NodeSecurity(
+            configuration, world.transport, log: logging.log("security"))
+        let node = Node(
+            configuration: configuration, world: world, clusterID: "", logging: logging,
+            metrics: Metrics(), security: security)
+        if let loadError = node.authConfig.loadError { throw StartError(loadError) }
+    }
+
     /// Starts a node.
     ///
     /// - Parameters:

@@ -4,7 +4,6 @@ internal import LogStorage
 internal import Model
 public import Ports
 public import ServerCore
-public import Telemetry
 
 /// The check that this build can serve a node's directories and its cluster (decision 0089). It runs before
 /// `BrokerServer.start` and writes nothing, not even a lock file, so the previous software can still use the
@@ -22,15 +21,19 @@ public struct CompatibilityCheck: Sendable {
 
     private let configuration: NodeConfiguration
     private let fileSystem: any FileSystem
-    private let log: Log
+    private let skipped: @Sendable (_ directory: String, _ cause: String) -> Void
     /// The log directories that Apache Kafka was the last to use. Only their partition logs are examined, so a normal
     /// restart reads no partition log.
     private let kafkaDirectories: [String]
 
-    public init(_ configuration: NodeConfiguration, on fileSystem: any FileSystem, log: Log) {
+    /// - Parameter skipped: Called for each directory that cannot be examined completely.
+    public init(
+        _ configuration: NodeConfiguration, on fileSystem: any FileSystem,
+        skipped: @escaping @Sendable (_ directory: String, _ cause: String) -> Void
+    ) {
         self.configuration = configuration
         self.fileSystem = fileSystem
-        self.log = log
+        self.skipped = skipped
         kafkaDirectories = configuration.logDirectories.filter { path in
             do throws(LogError) {
                 return try LogDirectory.wasLastUsedByKafka(path, on: fileSystem)
@@ -110,10 +113,6 @@ public struct CompatibilityCheck: Sendable {
                 + "Martlet cannot read their remote segments. Start Kafka on this node again, and "
                 + "delete these topics or disable their remote.storage.enable first."
         }
-    }
-
-    private func skipped(_ path: String, _ cause: String) {
-        log.debug("compatibilityCheckSkipped", ["directory": path, "cause": cause])
     }
 
     private static func rejection(_ problem: String) -> StartError {

@@ -21,7 +21,7 @@ struct LocalClusterLayoutTests {
             #expect(parsed.isBroker && parsed.isController)
             #expect(parsed.warnings.isEmpty, "\(parsed.warnings)")
             #expect(parsed.logDirectories == [node.data])
-            #expect(parsed.defaultReplicationFactor == min(count, 3))
+            #expect(parsed.settings.int("default.replication.factor") == min(count, 3))
         }
         let ports = plan.nodes.flatMap { [$0.clientPort, $0.controllerPort, $0.httpPort] }
         #expect(Set(ports).count == ports.count)

@@ -45,14 +45,7 @@ extension NodeConfiguration {
     public var quorumRetryBackoff: Duration {
         settings.duration("controller.quorum.retry.backoff.ms")
     }
-    /// How long the quorum leader accumulates records before it syncs them.
-    public var quorumAppendLinger: Duration {
-        settings.duration("controller.quorum.append.linger.ms")
-    }
     public var quorumFetchMaxBytes: Int { settings.int("controller.quorum.fetch.max.bytes") }
-    public var quorumSnapshotFetchMaxBytes: Int {
-        settings.int("controller.quorum.fetch.snapshot.max.bytes")
-    }
     /// The size in bytes at which a metadata log segment rolls. An internal setting lets tests use a smaller size.
     public var metadataSegmentBytes: Int {
         settings.text("internal.metadata.log.segment.bytes").flatMap { Int($0) }
@@ -95,13 +88,11 @@ extension NodeConfiguration {
     public var replicaSocketReceiveBufferBytes: Int {
         settings.int("replica.socket.receive.buffer.bytes")
     }
-    public var replicaFetchMinBytes: Int { settings.int("replica.fetch.min.bytes") }
     /// The maximum number of bytes that a replica fetch requests per partition.
     public var replicaFetchMaxBytes: Int { settings.int("replica.fetch.max.bytes") }
     public var replicaFetchResponseMaxBytes: Int {
         settings.int("replica.fetch.response.max.bytes")
     }
-    public var replicaFetchBackoff: Duration { settings.duration("replica.fetch.backoff.ms") }
 
     // Sockets.
 
@@ -113,13 +104,6 @@ extension NodeConfiguration {
     public var httpListener: HostAndPort? {
         settings.text("http.listener").flatMap { HostAndPort($0, mayBeBlank: true) }
     }
-
-    // Topics.
-
-    public var defaultPartitions: Int { settings.int("num.partitions") }
-    public var defaultReplicationFactor: Int { settings.int("default.replication.factor") }
-    public var autoCreatesTopics: Bool { settings.flag("auto.create.topics.enable") }
-    public var allowsTopicDeletion: Bool { settings.flag("delete.topic.enable") }
 
     // Storage.
 
@@ -134,6 +118,4 @@ extension NodeConfiguration {
     public var highWatermarkCheckpointInterval: Duration {
         settings.duration("replica.high.watermark.checkpoint.interval.ms")
     }
-    /// How long an idle producer's sequence numbers are remembered.
-    public var producerIDExpiration: Duration { settings.duration("producer.id.expiration.ms") }
 }

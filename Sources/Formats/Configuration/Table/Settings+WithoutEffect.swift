@@ -3,8 +3,14 @@ extension Settings {
     ///
     /// - Parameter name: the name of the setting without a listener prefix.
     public static func reasonForNoEffect(_ name: String) -> String? {
-        if name.hasPrefix("remote.") || name == "follower.fetch.last.tiered.offset.enable" {
+        let tieredPrefixes = [
+            "remote.", "log.local.", "log.remote.", "follower.fetch.last.tiered.",
+        ]
+        if tieredPrefixes.contains(where: name.hasPrefix) {
             return "tiered storage is not supported"
+        }
+        if name.hasPrefix("sasl.oauthbearer.assertion.") {
+            return "Martlet authenticates to a token endpoint only with a client secret"
         }
         return withoutEffect.first { $0.names.contains(name) }?.reason
     }
@@ -24,7 +30,9 @@ extension Settings {
             [
                 "delete.records.purgatory.purge.interval.requests",
                 "fetch.purgatory.purge.interval.requests",
-                "group.coordinator.cached.buffer.max.bytes", "log.cleaner.io.buffer.size",
+                "group.coordinator.cached.buffer.max.bytes",
+                "internal.metadata.delete.delay.millis",
+                "internal.metadata.max.batch.size.in.bytes", "log.cleaner.io.buffer.size",
                 "offsets.load.buffer.size", "producer.purgatory.purge.interval.requests",
                 "share.coordinator.cached.buffer.max.bytes", "share.coordinator.load.buffer.size",
                 "share.fetch.purgatory.purge.interval.requests",
@@ -56,9 +64,17 @@ extension Settings {
             ]
         ),
         (
+            "Martlet sizes and paces the replication of partitions and metadata itself",
+            [
+                "controller.quorum.append.linger.ms", "controller.quorum.fetch.snapshot.max.bytes",
+                "replica.fetch.backoff.ms", "replica.fetch.min.bytes",
+            ]
+        ),
+        (
             "Martlet uses its own timeouts, which back off",
             [
                 "controller.socket.timeout.ms", "log.dir.failure.timeout.ms",
+                "log.initial.task.delay.ms", "server.max.startup.time.ms",
                 "socket.connection.setup.timeout.max.ms", "socket.connection.setup.timeout.ms",
             ]
         ),
@@ -74,7 +90,31 @@ extension Settings {
             "it selects a part of Java's security library, and Martlet uses OpenSSL",
             [
                 "ssl.keymanager.algorithm", "ssl.secure.random.implementation",
-                "ssl.trustmanager.algorithm",
+                "ssl.trustmanager.algorithm", "security.providers",
+            ]
+        ),
+        (
+            "it names Java classes, and Martlet has the behavior of Kafka's default built in",
+            [
+                "client.quota.callback.class", "group.share.assignors",
+                "group.share.dlq.manager.class.name", "group.share.persister.class.name",
+                "group.streams.assignors", "group.streams.topology.description.plugin.class",
+                "kafka.metrics.reporters", "metric.reporters",
+                "sasl.oauthbearer.jwt.retriever.class",
+            ]
+        ),
+        (
+            "Martlet computes share assignments on the event loop, and assigns no warm-up tasks",
+            [
+                "group.share.assignor.offload.enable", "group.streams.max.warmup.replicas",
+                "group.streams.num.warmup.replicas",
+            ]
+        ),
+        (
+            "it enables parts of Kafka that are still in development",
+            [
+                "transaction.two.phase.commit.enable", "unstable.api.versions.enable",
+                "unstable.feature.versions.enable",
             ]
         ),
     ]

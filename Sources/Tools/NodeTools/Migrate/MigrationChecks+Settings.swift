@@ -48,6 +48,10 @@ extension MigrationChecks {
             "sasl.client.callback.handler.class", "sasl.server.callback.handler.class",
             "sasl.oauthbearer.jwt.retriever.class", "sasl.oauthbearer.jwt.validator.class",
         ].map { PlugIn(name: $0, severity: .error, remedy: builtInAuthentication) }
+        + [
+            "group.share.dlq.manager.class.name", "group.share.persister.class.name",
+            "group.streams.topology.description.plugin.class",
+        ].map { PlugIn(name: $0, severity: .warning, remedy: "use the built-in implementation") }
         + ["group.consumer.assignors", "group.share.assignors", "group.streams.assignors"].map {
             PlugIn(name: $0, severity: .warning, remedy: "use the built-in assignors")
         }

@@ -5,8 +5,8 @@ internal import Platform
 internal import ToolIO
 internal import ToolKit
 
-/// Collects the input of `StopSafety` and the implementation of each node. It sends only standard read-only requests, so
-/// it works against Kafka, Martlet and mixed clusters.
+/// Collects the input of `StopSafety` and the implementation of each node. It sends only standard read-only requests,
+/// so it works against Kafka, Martlet and mixed clusters.
 struct MigrationObserver: Sendable {
     /// The state of the cluster at one time.
     struct Observation: Sendable {

@@ -6,8 +6,8 @@ internal import Ports
 internal import TextFormats
 internal import ToolKit
 
-/// The part of `martlet migrate check` that reads a node's `server.properties`, key stores and log directories. It opens
-/// every file read-only and takes no lock, so Kafka may be running on the directories.
+/// The part of `martlet migrate check` that reads a node's `server.properties`, key stores and log directories. It
+/// opens every file read-only and takes no lock, so Kafka may be running on the directories.
 struct NodeFileInspector: Sendable {
     let host: ToolContext
     let path: String
@@ -44,7 +44,28 @@ struct NodeFileInspector: Sendable {
                     evidence: "its directories belong to \(found), the brokers to \(clusterID)",
                     remedy: "correct --bootstrap-server or --config"))
         }
-        return findings + node.logDirectories.filter(host.fileSystem.exists).flatMap(messageFormats)
+        findings += node.logDirectories.filter(host.fileSystem.exists).flatMap(messageFormats)
+        // The startup checks stop at their first error, which would repeat one of the errors above.
+        guard !findings.contains(where: { $0.severity == .error }) else { return findings }
+        return findings + startupFindings(of: node)
+    }
+
+    /// Runs the checks of `server-start` on the metadata log, the coordinator topics and the security settings.
+    private func startupFindings(of node: NodeConfiguration) -> [HealthFinding] {
+        guard let result = host.dryRunStartup?(node) else { return [] }
+        let skipped = result.skipped.map { cause in
+            HealthFinding(
+                .warning, "not-checked", "A directory could not be checked completely.",
+                evidence: cause,
+                remedy: "run the check again, as the user that owns the directory")
+        }
+        guard let rejection = result.rejection else { return skipped }
+        return skipped + [
+            HealthFinding(
+                .error, "startup", "Martlet would refuse to start with \(path).",
+                evidence: rejection,
+                remedy: "correct the cause, and run the check with the node's KAFKA_OPTS")
+        ]
     }
 
     /// Checks the first batch of every segment. A follower can have older segments than its leader.

@@ -2,13 +2,26 @@ internal import Bytes
 package import Client
 package import ClientAdmin
 internal import ClientSetup
-internal import Configuration
+public import Configuration
 internal import IdentityProviders
 package import Model
 package import Platform
 internal import Ports
 package import TextFormats
 public import ToolIO
+
+/// The result of a node's read-only startup checks.
+public struct StartupDryRun: Sendable {
+    /// The error with which `server-start` would exit, or nil if the checks pass.
+    package let rejection: String?
+    /// The directories that could not be examined completely, each with the cause.
+    package let skipped: [String]
+
+    public init(rejection: String?, skipped: [String]) {
+        self.rejection = rejection
+        self.skipped = skipped
+    }
+}
 
 /// The environment that the executable provides to a tool: output streams, file system and client runtime.
 public struct ToolContext: Sendable {
@@ -17,15 +30,20 @@ public struct ToolContext: Sendable {
     /// Reports cluster outages on standard error. `admin(_:servers:limit:)` starts it.
     package let health = HealthMonitor()
     private let identityProvider: any IdentityProvider
+    /// Runs the startup checks of the server, which tools cannot import. Nil if the executable has no server.
+    package let dryRunStartup: (@Sendable (NodeConfiguration) -> StartupDryRun)?
 
     /// Returns a context that uses the local file system and network.
-    public static func linux() -> ToolContext {
+    public static func linux(
+        dryRunStartup: (@Sendable (NodeConfiguration) -> StartupDryRun)? = nil
+    ) -> ToolContext {
         let output = ToolOutput.standard()
         let identityProvider = LinuxIdentityProvider(allowedURLs: JavaOptions.allowedOAuthURLs) {
             output.error("Warning: \($0)")
         }
         return ToolContext(
-            output: output, fileSystem: LinuxFileSystem(), identityProvider: identityProvider)
+            output: output, fileSystem: LinuxFileSystem(), identityProvider: identityProvider,
+            dryRunStartup: dryRunStartup)
     }
 
     /// Starts an event loop for a client.
