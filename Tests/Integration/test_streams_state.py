@@ -1,0 +1,63 @@
+"""Tests the persistent state of a MartletStreams application after kill -9, corruption and a full disk."""
+
+import glob
+import os
+import subprocess
+
+from streams_application import ApplicationCase, wait_for
+from test_streams_application import SingleNodeCase
+
+
+class PersistentState(ApplicationCase, SingleNodeCase):
+    def start_counting(self, **properties):
+        self.create("in", "out", partitions=1)
+        return self.start("count", processing_guarantee="exactly_once_v2", **properties)
+
+    def test_a_restart_after_sigkill_does_not_restore_committed_state(self):
+        instance = self.start_counting()
+        self.send(*["a b"] * 50)
+        instance.wait_response("get counts b", "ok 50")
+        self.assertEqual(instance.metric("backend_open_databases"), [1])
+        instance.kill()
+        instance.start()
+        self.send("a")
+        self.assert_exact_counts({"a": 51, "b": 50})
+        instance.wait_line("restored 1_0 counts 0")
+
+    def test_corrupt_files_are_deleted_and_restored_from_the_changelog(self):
+        instance = self.start_counting()
+        self.send("a")
+        for count, pattern in enumerate(["*.sst", "MANIFEST-*"], 1):
+            instance.wait_response("get counts a", f"ok {count}")
+            instance.stop()
+            for path in glob.glob(f"{instance.properties['state.dir']}/*/1_0/martlet-rocksdb/{pattern}"):
+                with open(path, "r+b") as file:
+                    file.write(b"corrupt")
+            instance.start()
+            self.send("a")
+            instance.wait_line(f"restored 1_0 counts {count}")
+            self.assertIn("corrupt", instance.output)
+        self.assert_exact_counts({"a": 3})
+
+    def test_a_full_disk_stops_the_instance_without_losing_a_count(self):
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", self.directory], capture_output=True).returncode:
+            self.skipTest("Mounting a tmpfs needs CAP_SYS_ADMIN.")
+        self.addCleanup(subprocess.run, ["umount", self.directory], check=True)
+        instance = self.start_counting()
+        self.send("a")
+        instance.wait_response("get counts a", "ok 1")
+        filler = os.path.join(self.directory, "filler")
+        with self.assertRaises(OSError), open(filler, "wb") as file:
+            file.write(bytes(1 << 20))
+        # The word is larger than the free space in the last page of the write-ahead log.
+        word = "b" * 10_000
+        self.send(f"a {word}")
+        self.assert_fails(instance, "Task 1_0", "The disk is full", self.directory)
+        os.remove(filler)
+        instance.start()
+        self.send("a")
+        self.assert_exact_counts({"a": 3, word: 1})
+        wait_for(lambda: instance.metric("restored_records_total") == [2])
+
+    def test_a_memory_budget_below_the_minimum_is_rejected(self):
+        self.assert_fails(self.start("count", statestore_memory_max_bytes=1000), "statestore.memory.max.bytes")
