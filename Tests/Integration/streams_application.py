@@ -36,17 +36,18 @@ def wait_for(condition, describe=lambda: ""):
 
 
 class Instance:
-    """A process of StreamsScenarios."""
+    """A process of StreamsScenarios, or of another `command` with the same interface."""
 
-    def __init__(self, scenario, properties):
+    def __init__(self, scenario, properties, command=None):
         self.scenario, self.properties = scenario, properties
+        self.command = command or [program("StreamsScenarios")]
         self.start()
 
     def start(self, **changes):
         self.properties.update({key.replace("_", "."): value for key, value in changes.items()})
         self.lines, self.responses = [], queue.Queue()
         self.process = subprocess.Popen(
-            [program("StreamsScenarios"), self.scenario, *(f"{key}={value}" for key, value in self.properties.items())],
+            [*self.command, self.scenario, *(f"{key}={value}" for key, value in self.properties.items())],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             env={**os.environ, "SWIFT_BACKTRACE": "enable=no"})
         self.reader = threading.Thread(target=self.read, daemon=True)

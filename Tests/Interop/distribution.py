@@ -20,8 +20,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 HOME = os.environ.get("KAFKA_HOME", "")
 CACHE = os.path.join(HERE, "..", "..", ".build", "interop")
 # The JVMs are small and short-lived, so these options minimize their start-up time.
-JVM_OPTIONS = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xms64m", "-Xlog:disable",
-               "-Dlog4j2.disable.jmx=true", f"-Dlog4j2.configurationFile={HERE}/log4j2.properties"]
+JVM_OPTIONS = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xms64m", "-Xlog:disable"]
+LOG_OPTIONS = ["-Dlog4j2.disable.jmx=true", f"-Dlog4j2.configurationFile={HERE}/log4j2.properties"]
 TOOL_TIMEOUT = 180
 
 
@@ -67,11 +67,15 @@ def class_archive():
     return os.path.join(cache_directory(), "classes.jsa")
 
 
-def java(main_class, *, classes=None, heap="256m", log_level="INFO", archive_to=None):
-    """Returns the command that starts `main_class`. The caller appends the program's arguments."""
+def java(main_class, *, classes=None, heap="256m", log_level="INFO", archive_to=None, default_flags=False):
+    """Returns the command that starts `main_class`. The caller appends the program's arguments.
+
+    With `default_flags`, the JVM chooses its own heap size, garbage collector and compilers, as a benchmark needs.
+    """
     sharing = f"-XX:ArchiveClassesAtExit={archive_to}" if archive_to else f"-XX:SharedArchiveFile={class_archive()}"
     use_sharing = archive_to or os.path.exists(class_archive())
-    return ["java", *JVM_OPTIONS, *([sharing] if use_sharing else []), f"-Xmx{heap}", f"-Dlevel={log_level}",
+    tuning = [] if default_flags else [*JVM_OPTIONS, *([sharing] if use_sharing else []), f"-Xmx{heap}"]
+    return ["java", *tuning, *LOG_OPTIONS, f"-Dlevel={log_level}",
             "-cp", ":".join([*jars(), *([classes] if classes else [])]), main_class]
 
 

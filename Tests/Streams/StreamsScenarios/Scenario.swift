@@ -9,6 +9,11 @@ enum Scenario {
         "numbers": numbers,
         "merge": merge,
         "stores": stores,
+        "filter": Workload.scenario { $0.filter() },
+        "word-count": Workload.scenario { $0.wordCount() },
+        "windowed-count": Workload.scenario { $0.windowedCount() },
+        "join": Workload.scenario { $0.join() },
+        "table": Workload.scenario { $0.table() },
     ]
 
     private static func topic(_ suffix: String, _ properties: Properties) -> String {
