@@ -6,6 +6,7 @@ from minute to minute. If a benchmark fails, the failure is reported, the others
 """
 
 import argparse
+import functools
 import json
 import os
 import signal
@@ -22,6 +23,7 @@ import client_bench  # noqa: E402
 import counts  # noqa: E402
 import group_bench  # noqa: E402
 import lifecycle  # noqa: E402
+import streams  # noqa: E402
 from cells import BASE, CELLS  # noqa: E402
 from curves import curves  # noqa: E402
 from loads import MartletCluster, ComparisonCluster, catch_up, count, measure, send  # noqa: E402
@@ -46,7 +48,8 @@ def requests(table, _):
 PARTS = {
     "start": (lifecycle.start, 1, 0.5), "idle": (lifecycle.idle, 3, 6), "partitions": (lifecycle.partitions, 1, 10),
     "failover": (lifecycle.failover, 5, 20), "curves": (curves, 30, 5), "scale": (scale, 60, 10),
-    "client": (client_bench.measure, 5, 20), "groups": (groups, 100, 0), "counts": (requests, 25, 0)}
+    "client": (client_bench.measure, 5, 20), "groups": (groups, 100, 0), "counts": (requests, 25, 0),
+    "streams": (streams.compare, 120, 45), "streams-recovery": (streams.recover, 40, 2)}
 QUICK = ("loads", "start", "idle")
 WORKLOAD_SECONDS = (3, 4)
 # A page-cache fetch run is invalid if more than this fraction came from disk. It is tried at most ATTEMPTS times.
@@ -129,7 +132,8 @@ def plan(options):
     tasks = [(cell.name, first + more * runs, lambda cell=cell: loads.cell(cell))
              for cell in CELLS if "loads" in chosen and options.cell in cell.name]
     if not options.against and not options.cell:
-        tasks += [(name, first + more * runs, lambda part=part: part(report, runs))
+        sizes = {"streams": [options.streams_scale], "streams-recovery": [options.state_mb]}
+        tasks += [(name, first + more * runs, functools.partial(part, report, runs, *sizes.get(name, [])))
                   for name, (part, first, more) in PARTS.items() if name in chosen]
     return tasks
 
@@ -159,6 +163,8 @@ def read_options():
     parser.add_argument("--against", help="HOST:PORT,…: all brokers of a cluster to compare with")
     parser.add_argument("--against-pids", type=lambda text: [int(pid) for pid in text.split(",")], default=[],
                         help="the process IDs of those brokers, if they run on this machine")
+    parser.add_argument("--streams-scale", type=float, default=1, help="factor for the input size of `streams`")
+    parser.add_argument("--state-mb", type=int, default=1000, help="megabytes of local state in `streams-recovery`")
     parser.add_argument("--output", help="directory for results.json and results.svg")
     options = parser.parse_args()
     options.runs = options.runs or (1 if options.quick else 3)
