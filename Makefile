@@ -115,7 +115,7 @@ unit: debug-build ## run the Swift tests and the codec check; FILTER=regex selec
 tested-binary: packages
 	@$(SWIFT_BUILD) --product martlet
 	@$(SWIFT_BUILD) --product ClientScenarios
-	@$(SWIFT_BUILD) --product StreamsScenarios
+	@for product in StreamsScenarios WordCount OrderConfirmations; do $(SWIFT_BUILD) --product $$product; done
 
 integration: tested-binary python java ## test real processes: kill -9, invalid input, the commands in the docs; TESTS=names
 	Tests/Integration/run $(TESTED) $(TESTS)
@@ -161,17 +161,19 @@ fuzz: tested-binary python ## send requests with boundary values to real nodes f
 	  $(if $(REPEATS),--repeats-max $(REPEATS))
 
 lint: debug-build $(ACTIONLINT) ## check the Swift formatting and the workflow files, and run the architecture tests
-	swift format lint --strict --parallel --recursive Package.swift Sources Tests
+	swift format lint --strict --parallel --recursive Package.swift Sources Tests docs/examples/streams
 	$(ACTIONLINT) .github/workflows/*.yml
 	@$(STAGES) unit --filter ArchitectureTests
 
 format: ## format all Swift code
-	swift format --in-place --parallel --recursive Package.swift Sources Tests
+	swift format --in-place --parallel --recursive Package.swift Sources Tests docs/examples/streams
 
-bench: build python ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RUNS=n AGAINST=host:port,… AGAINST_PIDS=…
+bench: build python ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RUNS=n AGAINST=host:port,… AGAINST_PIDS=… KAFKA_HOME=…
 	@$(SWIFT_BUILD) $(RELEASE_FLAGS) --product ClientBench
-	Tests/Bench/run $(BUILD)/release/martlet $(PYTHON) --output $(BUILD)/bench $(if $(QUICK),--quick) \
+	@$(SWIFT_BUILD) $(RELEASE_FLAGS) --product StreamsScenarios
+	KAFKA_HOME='$(KAFKA_HOME)' Tests/Bench/run $(BUILD)/release/martlet $(PYTHON) --output $(BUILD)/bench $(if $(QUICK),--quick) \
 	  $(if $(ONLY),--only '$(ONLY)') $(if $(CELL),--cell '$(CELL)') $(if $(RUNS),--runs '$(RUNS)') \
+	  $(if $(STREAMS_SCALE),--streams-scale '$(STREAMS_SCALE)') $(if $(STATE_MB),--state-mb '$(STATE_MB)') \
 	  $(if $(AGAINST),--against '$(AGAINST)') $(if $(AGAINST_PIDS),--against-pids '$(AGAINST_PIDS)')
 
 failover-bench: $(if $(BINARY),,build) python java ## failover per partition, 3 faults x 3 clients; TRIALS=n JOBS=n FAULTS=… CLIENTS=… BINARY=…

@@ -518,7 +518,7 @@ let projectTests: [Target] = [
         swiftSettings: settings(.speed)),
     .executableTarget(
         name: "StreamsScenarios", dependencies: ["Bytes", "Platform", "MartletStreams"],
-        path: "Tests/Streams/StreamsScenarios", swiftSettings: settings()),
+        path: "Tests/Streams/StreamsScenarios", swiftSettings: settings(.speed)),
     .testTarget(
         name: "ArchitectureTests",
         dependencies: [
@@ -526,6 +526,23 @@ let projectTests: [Target] = [
             "KafkaAPIs", "ToolKit", "Tools",
         ],
         swiftSettings: settings()),
+]
+
+// The Streams examples are targets of this package, so that testing them does not compile the libraries a second time.
+let examples: [Target] = [
+    .executableTarget(
+        name: "WordCount", dependencies: ["MartletStreams"],
+        path: "docs/examples/streams/WordCount",
+        swiftSettings: settings()),
+    .executableTarget(
+        name: "OrderConfirmations", dependencies: ["MartletStreams"],
+        path: "docs/examples/streams/OrderConfirmations", swiftSettings: settings()),
+    .testTarget(
+        name: "StreamsExampleTests",
+        dependencies: [
+            "MartletStreams", "MartletStreamsTesting", "WordCount", "OrderConfirmations",
+        ],
+        path: "docs/examples/streams/StreamsExampleTests", swiftSettings: settings()),
 ]
 
 // The simulator is single-threaded, so its release build uses non-atomic reference counting. This is limited to x86-64
@@ -565,7 +582,7 @@ let executables: [Target] = [
 let targets = [
     system, generators, core, formats, stateMachines, io, client, libraries, streams, server, tools,
     simulation,
-    [streamsSimulation], executables, unitTests, projectTests,
+    [streamsSimulation], executables, unitTests, projectTests, examples,
 ]
 
 let libraryNames = [

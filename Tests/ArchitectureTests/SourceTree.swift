@@ -11,8 +11,8 @@ struct SourceTree: Sendable {
         let folders: [String]
         /// The layer of a file in `Sources/<Layer>/<Module>` or `Tests/<Layer>/<Module>`.
         let layer: Layer?
-        /// The folder below the layer, or the folder below `Sources` or `Tests` if there is no layer. It is empty for
-        /// files elsewhere.
+        /// The folder below the layer, or the folder below `Sources` or `Tests` if there is no layer. For a Streams
+        /// example, it is the example's folder. It is empty for files elsewhere.
         let module: String
 
         init(path: String, text: String) {
@@ -24,7 +24,8 @@ struct SourceTree: Sendable {
             folders = parts.dropLast()
             let isInTarget = parts.count > 2 && (parts[0] == "Sources" || parts[0] == "Tests")
             layer = isInTarget && parts.count > 3 ? Layer(rawValue: parts[1]) : nil
-            module = isInTarget ? parts[layer == nil ? 1 : 2] : ""
+            let isExample = parts.count > 4 && path.hasPrefix("docs/examples/streams/")
+            module = isInTarget ? parts[layer == nil ? 1 : 2] : isExample ? parts[3] : ""
         }
 
         var isSwift: Bool { path.hasSuffix(".swift") }

@@ -1,0 +1,14 @@
+/// The decision of one service about an order. The record's key is the order ID.
+struct Status: Codable, Equatable {
+    /// "accepted", or any other word for a refusal.
+    var status: String
+    var reason: String?
+}
+
+/// The final decision about an order.
+struct OrderConfirmation: Codable, Equatable {
+    var order: String
+    /// "confirmed" or "refused".
+    var verdict: String
+    var reasons: [String]
+}
