@@ -40,7 +40,8 @@ class PersistentState(ApplicationCase, SingleNodeCase):
         self.assert_exact_counts({"a": 3})
 
     def test_a_full_disk_stops_the_instance_without_losing_a_count(self):
-        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", self.directory], capture_output=True).returncode:
+        mount = ["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", self.directory]
+        if subprocess.run(mount, capture_output=True).returncode != 0:
             self.skipTest("Mounting a tmpfs needs CAP_SYS_ADMIN.")
         self.addCleanup(subprocess.run, ["umount", self.directory], check=True)
         instance = self.start_counting()

@@ -14,8 +14,7 @@ SESSION_TIMEOUT_MS = 6000
 
 
 class Takeover(ApplicationCase):
-    """A mixin for a test case with a `broker` implementation. Java uses either group protocol, and Swift always uses the
-    streams protocol."""
+    """A mixin for a test case with a `broker` implementation. The tests' names give Java's group protocol."""
 
     @classmethod
     def setUpClass(cls):

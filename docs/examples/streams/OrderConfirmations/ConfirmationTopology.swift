@@ -1,6 +1,6 @@
 import MartletStreams
 
-/// Returns a topology that refuses an order unless all services accept it within the timeout after its first status.
+/// Returns a topology that rejects an order unless all services accept it within the timeout after its first status.
 func confirmationTopology(timeoutSeconds: Int64) throws -> Topology {
     var topology = Topology()
     let statuses = try OrderJoin.topics.map { topic in

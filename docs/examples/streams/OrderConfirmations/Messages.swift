@@ -1,6 +1,6 @@
 /// The decision of one service about an order. The record's key is the order ID.
 struct Status: Codable, Equatable {
-    /// "accepted", or any other word for a refusal.
+    /// "accepted", or any other word for a rejection.
     var status: String
     var reason: String?
 }

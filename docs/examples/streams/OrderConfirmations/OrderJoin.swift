@@ -52,7 +52,7 @@ struct OrderJoin: Processor {
         try timers.put(time, (timers.get(time) ?? []) + [id])
     }
 
-    /// Refuses the incomplete orders whose deadline has passed, and deletes the orders whose retention has ended.
+    /// Rejects the incomplete orders whose deadline has passed, and deletes the orders whose retention has ended.
     private func fireTimers(now: Int64) throws {
         for timer in try timers.range(through: now).collect() {
             try timers.put(timer.key, nil)

@@ -15,8 +15,8 @@ struct OrderConfirmationsTests {
         confirmations = driver.output("order-confirmations", key: .string, value: .json())
     }
 
-    private func send(_ service: String, order: String = "a-1", refusal: String? = nil) throws {
-        let status = Status(status: refusal == nil ? "accepted" : "refused", reason: refusal)
+    private func send(_ service: String, order: String = "a-1", rejection: String? = nil) throws {
+        let status = Status(status: rejection == nil ? "accepted" : "refused", reason: rejection)
         try driver.input("\(service)-status", key: .string, value: .json())
             .pipe(key: order, value: status, timestamp: driver.wallClockTime)
     }
@@ -33,8 +33,8 @@ struct OrderConfirmationsTests {
             ])
     }
 
-    @Test func `an order is refused with the reason of the service that refused it`() throws {
-        try send("inventory", refusal: "out of stock")
+    @Test func `an order is rejected with the reason of the service that rejected it`() throws {
+        try send("inventory", rejection: "out of stock")
         try send("payment")
         try send("shipping")
         #expect(try confirmations.readValues().map { $0?.reasons } == [["inventory: out of stock"]])
