@@ -17,7 +17,7 @@ enum AlterConfigsHandler {
         }
     }
 
-    private static func handle(
+    static func handle(
         _ request: AlterConfigsRequest, isForwarded: Bool, _ driver: ControllerDriver,
         completion: @escaping (AlterConfigsResponse) -> Void
     ) {

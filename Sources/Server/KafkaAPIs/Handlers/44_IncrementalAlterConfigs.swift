@@ -19,7 +19,7 @@ enum IncrementalAlterConfigsHandler {
         }
     }
 
-    private static func handle(
+    static func handle(
         _ request: IncrementalAlterConfigsRequest, isForwarded: Bool, _ driver: ControllerDriver,
         completion: @escaping (IncrementalAlterConfigsResponse) -> Void
     ) {

@@ -169,7 +169,8 @@ struct ControllerHandlerTests {
         var request = IncrementalAlterConfigsRequest()
         request.resources = [resource("u", 77, "1"), resource("t", 0, "5"), resource("v", 0, "5")]
         let response: IncrementalAlterConfigsResponse = try awaitResponse {
-            IncrementalAlterConfigsHandler.handle(request, version: 1, driver, completion: $0)
+            IncrementalAlterConfigsHandler.handle(
+                request, isForwarded: false, driver, completion: $0)
         }
         #expect(
             response.responses.map(\.errorCode)
@@ -184,7 +185,7 @@ struct ControllerHandlerTests {
         whole.resourceName = "t"
         old.resources = [whole]
         let replaced: AlterConfigsResponse = try awaitResponse {
-            AlterConfigsHandler.handle(old, version: 2, driver, completion: $0)
+            AlterConfigsHandler.handle(old, isForwarded: false, driver, completion: $0)
         }
         #expect(replaced.responses.map(\.errorCode) == [.none])
         #expect(driver.image.config(of: ConfigResource(.topic, "t")).isEmpty)
