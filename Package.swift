@@ -179,8 +179,10 @@ let client: [Target] = [
         uses: [
             "Bytes", "Model", "Wire", "WireMessages", "InternalRecords", "Compression", "Records",
             "SASL",
-        ]),
-    module("Client", in: "Client", uses: ["Bytes", "Model", "Ports", "SASL", "ClientCore"]),
+        ], optimize: .speed),
+    module(
+        "Client", in: "Client", uses: ["Bytes", "Model", "Ports", "SASL", "ClientCore"],
+        optimize: .speed),
     module(
         "ClientAdmin", in: "Client",
         uses: [

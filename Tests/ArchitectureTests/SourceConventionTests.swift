@@ -52,6 +52,13 @@ struct SourceConventionTests {
             "server modules must use event loops")
     }
 
+    @Test func `libraries with generic record paths have no package imports`() {
+        let modules = ["MartletClient", "StreamsState", "StreamsCore", "StreamsDSL"]
+        expectNone(
+            of: ["package import "], in: tree.sources.filter { modules.contains($0.module) },
+            "this prevents specialization for the application's types (decision 0112)")
+    }
+
     @Test func `tests do not sleep`() {
         expectNone(
             of: [" sleep(", "\tsleep(", "usleep(", "Task.sleep", ".sleep(for"], in: tree.tests,

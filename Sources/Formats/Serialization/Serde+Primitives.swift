@@ -72,7 +72,6 @@ extension Serde {
         var serde = Serde(
             serialize: { value, _ in
                 var bytes: [UInt8] = []
-                bytes.reserveCapacity(size)
                 bytes.append(bigEndian: toBits(value))
                 return bytes
             },
@@ -91,8 +90,10 @@ extension Serde {
 
 extension [UInt8] {
     mutating func append<Bits: FixedWidthInteger>(bigEndian bits: Bits) {
-        for shift in stride(from: Bits.bitWidth - 8, through: 0, by: -8) {
-            append(UInt8(truncatingIfNeeded: bits >> shift))
+        append(addingCapacity: Bits.bitWidth / 8) { output in
+            for shift in stride(from: Bits.bitWidth - 8, through: 0, by: -8) {
+                output.append(UInt8(truncatingIfNeeded: bits >> shift))
+            }
         }
     }
 }

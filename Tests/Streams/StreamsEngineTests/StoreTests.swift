@@ -146,6 +146,21 @@ struct StoreTests {
         #expect(stored.count < 100)
     }
 
+    @Test func `reads find the windows on both sides of the latest committed start`() throws {
+        let fixture = try StoreFixture(
+            Stores.window(
+                "s", key: .int, value: .int, windowSize: .seconds(1), retention: .seconds(9)))
+        try fixture.store.put(0, 1, windowStart: 100)
+        try fixture.commit()
+        try fixture.store.put(0, 2, windowStart: 101)
+        #expect(try fixture.store.get(0, windowStart: 100) == 1)
+        #expect(try fixture.store.get(0, windowStart: 101) == 2)
+        #expect(try fixture.store.fetch(0, from: 100, through: 101).collect().count == 2)
+        let createdBeforeCommit = try fixture.store.fetch(0, from: 101, through: 101)
+        try fixture.commit()
+        #expect(try createdBeforeCommit.next()?.value == 2)
+    }
+
     @Test func `window, join and session changelog keys have Kafka's layout`() throws {
         var keys: [String] = []
         for duplicates in [false, true] {

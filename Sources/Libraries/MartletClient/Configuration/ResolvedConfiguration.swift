@@ -1,15 +1,17 @@
-package import Client
+public import Client
 internal import ClientSetup
 internal import Model
 internal import SASL
 package import TextFormats
 
 /// A validated `KafkaConfiguration`. Typed fields become properties first, so both forms share the tools' parsers.
+@usableFromInline
 package struct ResolvedConfiguration: Sendable {
     package let properties: Properties
     let shutdownTimeout: Duration
     let onWarning: @Sendable (String) -> Void
-    package private(set) var client: ClientConfiguration
+    // The attribute permits the public import, which specialization needs (decision 0112).
+    @usableFromInline package private(set) var client: ClientConfiguration
     package private(set) var warnings: [String] = []
 
     package init(_ configuration: KafkaConfiguration) throws(KafkaError) {

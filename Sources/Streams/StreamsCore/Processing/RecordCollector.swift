@@ -1,12 +1,14 @@
-package import Serialization
+public import Serialization
 
 /// A record that was fetched from an input topic.
+@usableFromInline
 package struct InputRecord: Hashable, Sendable {
     package var offset: Int64
     package var timestamp: Int64
     package var key: [UInt8]?
     package var value: [UInt8]?
-    package var headers: [RecordHeader]
+    // The attribute permits the public import, which specialization needs (decision 0112).
+    @usableFromInline package var headers: [RecordHeader]
 
     package init(
         offset: Int64, timestamp: Int64, key: [UInt8]?, value: [UInt8]?,

@@ -2,16 +2,19 @@ internal import Serialization
 internal import StreamsState
 
 /// The typed end of one input partition. It holds the partition's next record in deserialized form.
-protocol SourceReader: AnyObject {
+///
+/// It consists of closures, because the compiler can specialize them for the application's types, unlike the protocol
+/// conformance of a generic type.
+struct SourceReader {
     /// Deserializes `record` and returns its timestamp, or nil if the record is dropped. The task's record context
     /// must describe `record`.
-    func load(_ record: InputRecord, partitionTime: Int64) throws(StreamsError) -> Int64?
+    let load: (_ record: InputRecord, _ partitionTime: Int64) throws(StreamsError) -> Int64?
 
     /// Forwards the loaded record to the source's children.
-    func forward() throws(StreamsError)
+    let forward: () throws(StreamsError) -> Void
 }
 
-final class TypedSourceReader<Key, Value>: SourceReader {
+final class TypedSourceReader<Key, Value> {
     private let context: ProcessorContext<Key, Value>
     private let keySerde: Serde<Key>
     private let valueSerde: Serde<Value>
@@ -33,7 +36,9 @@ final class TypedSourceReader<Key, Value>: SourceReader {
         valueContext = SerializationContext(topic: topic, isKey: false)
     }
 
-    func load(_ record: InputRecord, partitionTime: Int64) throws(StreamsError) -> Int64? {
+    var erased: SourceReader { SourceReader(load: load, forward: forward) }
+
+    private func load(_ record: InputRecord, partitionTime: Int64) throws(StreamsError) -> Int64? {
         if !record.headers.isEmpty || !head.headers.isEmpty {
             (keyContext.headers, valueContext.headers) = (record.headers, record.headers)
             head.headers = record.headers
@@ -68,7 +73,7 @@ final class TypedSourceReader<Key, Value>: SourceReader {
         return nil
     }
 
-    func forward() throws(StreamsError) {
+    private func forward() throws(StreamsError) {
         do {
             try context.forward(head)
         } catch {
@@ -93,7 +98,7 @@ final class TypedSourceReader<Key, Value>: SourceReader {
 }
 
 /// The processor of a sink, which serializes records and passes them to the collector.
-struct SinkProcessor<Key, Value>: Processor {
+struct SinkProcessor<Key, Value> {
     let name: String
     let task: TaskContext
     /// The fixed topic, which applies if there is no extractor.

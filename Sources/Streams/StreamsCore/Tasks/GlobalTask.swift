@@ -1,5 +1,3 @@
-package import StreamsState
-
 /// The task that applies all partitions of the global topics to the global stores.
 ///
 /// It must run on the same thread as the tasks that read its stores. Its offsets are committed with the stores, not to
@@ -9,7 +7,7 @@ package final class GlobalTask {
     package let state: TaskState
     private let context: TaskContext
     private var graph = NodeGraph()
-    private var inputs: [String: (reader: any SourceReader, store: ByteStore)] = [:]
+    private var inputs: [String: (reader: SourceReader, store: ByteStore)] = [:]
 
     /// Creates the processors. `subtopology` is `TopologyPlan.global`, and `state` must hold its stores.
     package init(subtopology: Subtopology, state: TaskState, options: ProcessingOptions, now: Int64)
@@ -62,7 +60,7 @@ package final class GlobalTask {
                 topic: topic, partition: partition, offset: record.offset,
                 timestamp: record.timestamp,
                 headers: record.headers)
-            guard let timestamp = try reader.load(record, partitionTime: -1) else { continue }
+            guard let timestamp = try reader.load(record, -1) else { continue }
             context.counters.processedRecords += 1
             context.counters.consumedBytes += record.byteCount
             context.stores.record.timestamp = timestamp

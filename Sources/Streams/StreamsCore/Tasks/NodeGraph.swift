@@ -1,5 +1,3 @@
-package import StreamsState
-
 /// The connected instances of a sub-topology's nodes in one task.
 struct NodeGraph {
     private(set) var nodes: [any AnyProcessorNode] = []
@@ -48,7 +46,7 @@ struct NodeGraph {
 
     func makeReader(for topic: String, in subtopology: Subtopology, task: TaskContext)
         throws(StreamsError)
-        -> any SourceReader
+        -> SourceReader
     {
         do throws(TopologyError) {
             guard let name = try subtopology.source(of: topic)?.name, let source = sources[name]

@@ -3,7 +3,7 @@ internal import StreamsState
 /// The fetched records of one input partition (Kafka's `RecordQueue`).
 final class RecordQueue {
     let topic: String
-    let reader: any SourceReader
+    let reader: SourceReader
     /// The timestamp of the first record, which `reader` holds in deserialized form. Nil if the queue is empty.
     private(set) var headTimestamp: Int64?
     var partitionTime: Int64 = -1
@@ -17,7 +17,7 @@ final class RecordQueue {
     private var records: [InputRecord] = []
     private var start = 0
 
-    init(topic: String, reader: any SourceReader) {
+    init(topic: String, reader: SourceReader) {
         self.topic = topic
         self.reader = reader
     }
@@ -53,7 +53,7 @@ final class RecordQueue {
             task.stores.record = RecordContext(
                 topic: topic, partition: task.id.partition, offset: record.offset,
                 timestamp: record.timestamp)
-            headTimestamp = try reader.load(record, partitionTime: partitionTime)
+            headTimestamp = try reader.load(record, partitionTime)
             if headTimestamp == nil { removeHead() }
         }
     }

@@ -1,5 +1,3 @@
-package import StreamsState
-
 /// A task that applies changelog records to its stores and runs no processors.
 ///
 /// The runtime uses it for standby and warm-up tasks, and for the restoration of an active task. It then passes `state`

@@ -1,5 +1,4 @@
 internal import Model
-package import StreamsState
 
 /// An active task, which runs one sub-topology for one partition number of its input topics.
 ///

@@ -46,7 +46,7 @@ public struct TopologyError: Error, Hashable, Sendable, CustomStringConvertible 
 struct NodeDefinition: Sendable {
     /// A source in one task, with the factory of a reader for one of its topics.
     typealias Source = (
-        context: ProcessingContext, makeReader: (_ topic: String) -> any SourceReader
+        context: ProcessingContext, makeReader: (_ topic: String) -> SourceReader
     )
     typealias Step = (context: ProcessingContext, node: any AnyProcessorNode)
 

@@ -47,7 +47,8 @@ public struct Topology: Sendable {
                 {
                     TypedSourceReader(
                         topic: $0, context: context, keySerde: key, valueSerde: value,
-                        extractor: timestampExtractor)
+                        extractor: timestampExtractor
+                    ).erased
                 }
             )
         }
@@ -136,7 +137,7 @@ public struct Topology: Sendable {
         try checkUnused(name)
         try check(parents, of: name)
         let role = NodeDefinition.Role.sink(topic: topic) {
-            ProcessorNode(make($0, $1), name: name, task: $0)
+            ProcessorNode(ClosureProcessor(make($0, $1).process), name: name, task: $0)
         }
         nodes.append(NodeDefinition(name: name, role: role, parents: parents.map(\.name)))
     }

@@ -1,5 +1,3 @@
-package import StreamsState
-
 /// A topology for one application ID, divided into sub-topologies. All topic names are the real ones.
 package struct TopologyPlan: Sendable {
     /// The sub-topologies that have tasks, in the order of their IDs. Global stores also use up IDs.

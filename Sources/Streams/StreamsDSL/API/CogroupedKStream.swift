@@ -119,7 +119,10 @@ private struct Member<Key, Value, Aggregate>: CogroupMember {
         if let merge { aggregator.merge = merge }
         return (
             input.sources,
-            { input.addAggregation($0, kind, aggregator, store: store, output: output) }
+            {
+                input.addAggregation(
+                    $0, kind, kind.handler, aggregator, store: store, output: output)
+            }
         )
     }
 }

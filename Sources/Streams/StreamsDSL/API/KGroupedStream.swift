@@ -33,6 +33,8 @@ public struct KGroupedStream<Key, Value> {
     let name: String?
     private let repartition = SharedRepartition()
 
+    private var keyed: KeyedAggregation<Key> { KeyedAggregation() }
+
     fileprivate init(input: KStream<Key, Value>, name: String?) {
         self.input = input
         self.name = name
@@ -43,7 +45,7 @@ public struct KGroupedStream<Key, Value> {
         -> KTable<Key, Int64>
     {
         skipNumberOfUnnamedCount(materialized)
-        return aggregate(KeyedAggregation(), .counting, as: materialized, named: named)
+        return aggregate(keyed, keyed.handler, .counting, as: materialized, named: named)
     }
 
     /// Combines the values of each key. The first value of a key is its first aggregate.
@@ -51,7 +53,7 @@ public struct KGroupedStream<Key, Value> {
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
         _ combine: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
     ) -> KTable<Key, Value> {
-        reduce(KeyedAggregation(), as: materialized, named: named, combine)
+        reduce(keyed, keyed.handler, as: materialized, named: named, combine)
     }
 
     /// Folds the values of each key into an aggregate. If `add` returns nil, the row is deleted.
@@ -62,7 +64,8 @@ public struct KGroupedStream<Key, Value> {
         as materialized: Materialized<Key, Aggregate>? = nil, named: String? = nil,
         _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
     ) -> KTable<Key, Aggregate> {
-        aggregate(KeyedAggregation(), .folding(from: initial, add), as: materialized, named: named)
+        aggregate(
+            keyed, keyed.handler, .folding(from: initial, add), as: materialized, named: named)
     }
 
     /// Aggregates in time windows.
@@ -89,17 +92,21 @@ public struct KGroupedStream<Key, Value> {
     }
 
     fileprivate func reduce<ResultKey>(
-        _ kind: some AggregationKind<Key, ResultKey>, as materialized: Materialized<Key, Value>?,
+        _ kind: some AggregationKind<Key, ResultKey>,
+        _ handler: @escaping AggregationHandlerFactory<Key, Value, ResultKey, Value>,
+        as materialized: Materialized<Key, Value>?,
         named: String?, _ combine: @escaping @Sendable (Value, Value) throws -> Value
     ) -> KTable<ResultKey, Value> {
         var materialized = materialized ?? Materialized()
         materialized.valueSerde = materialized.valueSerde ?? input.serdes.value
         return aggregate(
-            kind, .reducing(combine), as: materialized, named: named, prefix: "KSTREAM-REDUCE-")
+            kind, handler, .reducing(combine), as: materialized, named: named,
+            prefix: "KSTREAM-REDUCE-")
     }
 
     fileprivate func aggregate<ResultKey, Aggregate>(
         _ kind: some AggregationKind<Key, ResultKey>,
+        _ handler: @escaping AggregationHandlerFactory<Key, Value, ResultKey, Aggregate>,
         _ aggregator: Aggregator<Key, Value, Aggregate>,
         as materialized: Materialized<Key, Aggregate>?, named: String?,
         prefix: String = "KSTREAM-AGGREGATE-"
@@ -109,7 +116,8 @@ public struct KGroupedStream<Key, Value> {
         let processor = graph.name(prefix, given: named)
         let input = partitioned(storeName: store.name, through: repartition, isShared: name != nil)
         let output = TableOutput()
-        let node = input.addAggregation(processor, kind, aggregator, store: store, output: output)
+        let node = input.addAggregation(
+            processor, kind, handler, aggregator, store: store, output: output)
         return KTable(
             aggregatedBy: kind, store: store, output: output, graph: graph, node: node,
             sources: input.sources)
@@ -139,7 +147,7 @@ public struct TimeWindowedKStream<Key, Value> {
         -> KTable<Windowed<Key>, Int64>
     {
         if kind.windows.kind != .sliding { group.skipNumberOfUnnamedCount(materialized) }
-        return group.aggregate(kind, .counting, as: materialized, named: named)
+        return group.aggregate(kind, kind.handler, .counting, as: materialized, named: named)
     }
 
     /// Combines the values of each key and window.
@@ -147,7 +155,7 @@ public struct TimeWindowedKStream<Key, Value> {
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
         _ combine: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
     ) -> KTable<Windowed<Key>, Value> {
-        group.reduce(kind, as: materialized, named: named, combine)
+        group.reduce(kind, kind.handler, as: materialized, named: named, combine)
     }
 
     /// Folds the values of each key and window. Without `onTombstone`, a tombstone leaves the aggregate unchanged.
@@ -158,7 +166,8 @@ public struct TimeWindowedKStream<Key, Value> {
         onTombstone: (@Sendable (Key, Aggregate) throws -> Aggregate?)? = nil
     ) -> KTable<Windowed<Key>, Aggregate> {
         group.aggregate(
-            kind, .folding(from: initial, onTombstone: onTombstone, add), as: materialized,
+            kind, kind.handler, .folding(from: initial, onTombstone: onTombstone, add),
+            as: materialized,
             named: named)
     }
 }
@@ -175,7 +184,7 @@ public struct SessionWindowedKStream<Key, Value> {
         -> KTable<Windowed<Key>, Int64>
     {
         group.skipNumberOfUnnamedCount(materialized)
-        return group.aggregate(kind, .counting, as: materialized, named: named)
+        return group.aggregate(kind, kind.handler, .counting, as: materialized, named: named)
     }
 
     /// Combines the values of each session. `combine` also merges sessions.
@@ -183,7 +192,7 @@ public struct SessionWindowedKStream<Key, Value> {
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
         _ combine: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
     ) -> KTable<Windowed<Key>, Value> {
-        group.reduce(kind, as: materialized, named: named, combine)
+        group.reduce(kind, kind.handler, as: materialized, named: named, combine)
     }
 
     /// Folds the values of each session. For each record, `merge` first folds the adjacent sessions into the initial
@@ -197,13 +206,14 @@ public struct SessionWindowedKStream<Key, Value> {
     ) -> KTable<Windowed<Key>, Aggregate> {
         var aggregator = Aggregator.folding(from: initial, onTombstone: onTombstone, add)
         aggregator.merge = merge
-        return group.aggregate(kind, aggregator, as: materialized, named: named)
+        return group.aggregate(kind, kind.handler, aggregator, as: materialized, named: named)
     }
 }
 
 extension KStream {
     func addAggregation<ResultKey, Aggregate>(
         _ name: String, _ kind: some AggregationKind<Key, ResultKey>,
+        _ handler: @escaping AggregationHandlerFactory<Key, Value, ResultKey, Aggregate>,
         _ aggregator: Aggregator<Key, Value, Aggregate>, store: StoreSpec<Key, Aggregate>,
         output: TableOutput
     ) -> GraphNode {
@@ -212,8 +222,7 @@ extension KStream {
                 name, parents: node.parentNames, stores: [kind.definition(store)]
             ) {
                 [sendsOld = output.sendsOldValues] context in
-                try kind.handler(
-                    aggregator, store: store, context: context, sendsOldValues: sendsOld)
+                try handler(aggregator, store, context, sendsOld)
             }
         }
         next.grace = kind.grace

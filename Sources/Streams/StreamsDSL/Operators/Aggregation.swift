@@ -59,6 +59,14 @@ protocol AggregationKind<Key, ResultKey>: Sendable {
     ) throws -> RecordHandler<Key, Value>
 }
 
+/// The `handler` method of an ``AggregationKind``. Operators pass it on as a closure, because the compiler cannot
+/// specialize a call through the protocol for the application's types.
+typealias AggregationHandlerFactory<Key, Value, ResultKey, Aggregate> =
+    @Sendable (
+        Aggregator<Key, Value, Aggregate>, StoreSpec<Key, Aggregate>,
+        ProcessorContext<ResultKey, Change<Aggregate>>, _ sendsOldValues: Bool
+    ) throws -> RecordHandler<Key, Value>
+
 /// An aggregation without windows (Kafka's `KStreamAggregate` and `KStreamReduce`).
 struct KeyedAggregation<Key>: AggregationKind {
     var grace: Int64? { nil }

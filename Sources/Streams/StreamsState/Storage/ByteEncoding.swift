@@ -53,8 +53,10 @@ extension [UInt8] {
 
     @inline(__always)
     private mutating func append(_ value: Int64, byteCount: Int) {
-        for index in (0..<byteCount).reversed() {
-            append(UInt8(truncatingIfNeeded: value >> (8 * index)))
+        append(addingCapacity: byteCount) { output in
+            for index in (0..<byteCount).reversed() {
+                output.append(UInt8(truncatingIfNeeded: value >> (8 * index)))
+            }
         }
     }
 

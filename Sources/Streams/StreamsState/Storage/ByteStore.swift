@@ -60,23 +60,37 @@ package final class ByteStore {
 
     // MARK: Reading
 
-    func value(for key: [UInt8], committedOnly: Bool) throws(StateStoreError) -> StoredValue? {
+    /// Reads one entry. `time` is that of a window or a session, and nil for other entries.
+    func value(for key: [UInt8], time: Int64?, committedOnly: Bool) throws(StateStoreError)
+        -> StoredValue?
+    {
         try checkOpen()
         if !committedOnly, let entry = cache?.entries.value(for: key) { return entry.value }
-        return try keyspace.value(for: key, committedOnly: committedOnly)
+        return try keyspace.value(for: key, in: layers(from: time, committedOnly: committedOnly))
     }
 
-    func page(of range: ByteRange, reversed: Bool, limit: Int, committedOnly: Bool)
+    /// Reads a part of a range. The page may omit windows and sessions before `firstTime`.
+    func page(
+        of range: ByteRange, firstTime: Int64?, reversed: Bool, limit: Int, committedOnly: Bool
+    )
         throws(StateStoreError) -> ScanPage
     {
         try checkOpen()
         var page = try keyspace.page(
-            of: range, reversed: reversed, limit: limit, committedOnly: committedOnly)
+            of: range, reversed: reversed, limit: limit,
+            in: layers(from: firstTime, committedOnly: committedOnly))
         if !committedOnly, let cache {
             let cached = cache.entries.entries(in: range, reversed: reversed, limit: limit)
             page.overlay(cached.map { ($0.key, $0.value.value) }, reversed: reversed, limit: limit)
         }
         return page
+    }
+
+    /// Excludes the backend if it cannot hold a window or a session at or after `time`.
+    private func layers(from time: Int64?, committedOnly: Bool) -> Keyspace.Layers {
+        if committedOnly { return .committed }
+        if let time, time > committedMetadata.observedTime { return .uncommitted }
+        return .all
     }
 
     func observedTime(committedOnly: Bool) -> Int64 {

@@ -1,5 +1,10 @@
 /// One keyspace of a backend, together with the writes that are not yet committed.
 final class Keyspace {
+    /// The entries that a read considers.
+    enum Layers {
+        case all, committed, uncommitted
+    }
+
     let backend: any StateBackend
     let identifier: Int
     private let name: String
@@ -16,11 +21,10 @@ final class Keyspace {
         identifier = try backend.openKeyspace(named: name)
     }
 
-    func value(for key: [UInt8], committedOnly: Bool = false) throws(StateStoreError)
-        -> StoredValue?
-    {
-        if !committedOnly, let write = pending.value(for: key) { return write }
-        guard let encoded = try backend.value(for: key, in: identifier) else { return nil }
+    func value(for key: [UInt8], in layers: Layers = .all) throws(StateStoreError) -> StoredValue? {
+        if layers != .committed, let write = pending.value(for: key) { return write }
+        guard layers != .uncommitted, let encoded = try backend.value(for: key, in: identifier)
+        else { return nil }
         return try decode(encoded)
     }
 
@@ -33,16 +37,18 @@ final class Keyspace {
         }
     }
 
-    func page(of range: ByteRange, reversed: Bool, limit: Int, committedOnly: Bool = false)
+    func page(of range: ByteRange, reversed: Bool, limit: Int, in layers: Layers = .all)
         throws(StateStoreError) -> ScanPage
     {
         if range.isEmpty { return ScanPage(entries: []) }
-        let committed = try backend.scan(range, in: identifier, reversed: reversed, limit: limit)
+        let committed =
+            layers == .uncommitted
+            ? [] : try backend.scan(range, in: identifier, reversed: reversed, limit: limit)
         var page = ScanPage(
             entries: [], lastKey: committed.count < limit ? nil : committed.last?.key)
         page.entries.reserveCapacity(committed.count)
         for entry in committed { page.entries.append((entry.key, try decode(entry.value))) }
-        if !committedOnly {
+        if layers != .committed {
             let writes = pending.entries(in: range, reversed: reversed, limit: limit)
             page.overlay(writes, reversed: reversed, limit: limit)
         }

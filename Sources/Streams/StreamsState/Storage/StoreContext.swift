@@ -1,13 +1,15 @@
-package import Serialization
+public import Serialization
 
 /// The position, timestamp and headers of the record that a task is processing (Kafka's `ProcessorRecordContext`).
+@usableFromInline
 package struct RecordContext: Sendable {
     /// The input topic, or nil during a punctuation.
     package var topic: String?
     package var partition: Int32
     package var offset: Int64
     package var timestamp: Int64
-    package var headers: [RecordHeader]
+    // The attribute permits the public import, which specialization needs (decision 0112).
+    @usableFromInline package var headers: [RecordHeader]
 
     package init(
         topic: String? = nil, partition: Int32 = -1, offset: Int64 = -1, timestamp: Int64,

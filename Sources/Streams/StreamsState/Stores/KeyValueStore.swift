@@ -72,6 +72,7 @@ public final class KeyValueStore<Key, Value> {
 
     /// Replaces the value of `key` with the result of `transform`, and serializes the key only once. If `transform`
     /// returns nil, the store does not change.
+    @usableFromInline
     package func update(
         _ key: Key, _ transform: (Timestamped<Value>?) throws -> Timestamped<Value?>?
     ) throws {
@@ -83,6 +84,7 @@ public final class KeyValueStore<Key, Value> {
 
     /// Sets the receiver of the writes that leave the cache. Returns false if the store has no cache. In that case
     /// the listener is never called, and the caller forwards its updates itself.
+    @usableFromInline
     package func setFlushListener(
         sendOldValues: Bool, _ listener: @escaping (StoreUpdate<Key, Value>) throws -> Void
     ) -> Bool {

@@ -74,6 +74,7 @@ public final class SessionStore<Key, Value> {
     package func extendRetentionWhenCached() { access.store.extendsRetentionWhenCached = true }
 
     /// See `KeyValueStore.setFlushListener`.
+    @usableFromInline
     package func setFlushListener(
         sendOldValues: Bool,
         _ listener: @escaping (StoreUpdate<Windowed<Key>, Value>) throws -> Void

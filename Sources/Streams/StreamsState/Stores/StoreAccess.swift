@@ -23,7 +23,7 @@ package struct StoreAccess {
     var observedTime: Int64 { store.observedTime(committedOnly: isCommittedOnly) }
 
     func value(for key: [UInt8]) throws(StateStoreError) -> StoredValue? {
-        try store.value(for: key, committedOnly: isCommittedOnly)
+        try store.value(for: key, time: nil, committedOnly: isCommittedOnly)
     }
 
     func writable() throws(StateStoreError) -> ByteStore {
@@ -42,7 +42,8 @@ package struct StoreAccess {
         guard key.time >= store.firstReadableTime(committedOnly: isCommittedOnly) else {
             return nil
         }
-        return try value(for: key.encoded(in: store.segments))
+        return try store.value(
+            for: key.encoded(in: store.segments), time: key.time, committedOnly: isCommittedOnly)
     }
 
     /// Iterates over the windows or sessions in an inclusive range of keys and times, in the order of segment, key
@@ -55,8 +56,8 @@ package struct StoreAccess {
         let first = max(times.lower, store.firstReadableTime(committedOnly: isCommittedOnly))
         let last = min(times.upper, observedTime)
         let ranges = first <= last ? segmentRanges(keys: keys, times: first...last) : []
-        return StoreIterator(ByteCursor(self, ranges: ranges, reversed: reversed)) {
-            [store] bytes, value in
+        let cursor = ByteCursor(self, ranges: ranges, firstTime: first, reversed: reversed)
+        return StoreIterator(cursor) { [store] bytes, value in
             guard let key = SegmentedKey.decode(bytes) else { throw store.keyspace.corruption }
             return key.time >= first && key.time <= last ? try decode(key, value) : nil
         }

@@ -39,6 +39,7 @@ public final class StoreIterator<Element> {
 struct ByteCursor {
     private let store: ByteStore
     private let committedOnly: Bool
+    private let firstTime: Int64?
     private let reversed: Bool
     /// The ranges that remain, with the current one last.
     private var ranges: [ByteRange]
@@ -47,10 +48,15 @@ struct ByteCursor {
     /// Pages start small, because many queries read only their first entries.
     private var pageSize: Int
 
-    /// Creates a cursor over `ranges`, which are in ascending order.
-    init(_ access: StoreAccess, ranges: [ByteRange], reversed: Bool, pageSize: Int = 16) {
+    /// Creates a cursor over `ranges`, which are in ascending order. It may omit windows and sessions before
+    /// `firstTime`.
+    init(
+        _ access: StoreAccess, ranges: [ByteRange], firstTime: Int64? = nil, reversed: Bool,
+        pageSize: Int = 16
+    ) {
         store = access.store
         committedOnly = access.isCommittedOnly
+        self.firstTime = firstTime
         self.reversed = reversed
         self.ranges = reversed ? ranges : ranges.reversed()
         self.pageSize = pageSize
@@ -60,7 +66,8 @@ struct ByteCursor {
         while position == page.count {
             guard var range = ranges.popLast() else { return nil }
             let next = try store.page(
-                of: range, reversed: reversed, limit: pageSize, committedOnly: committedOnly)
+                of: range, firstTime: firstTime, reversed: reversed, limit: pageSize,
+                committedOnly: committedOnly)
             (page, position) = (next.entries, 0)
             guard let lastKey = next.lastKey else { continue }
             range.advance(past: lastKey, reversed: reversed)

@@ -61,6 +61,7 @@ extension StoreEntry: Equatable where Key: Equatable, Value: Equatable {}
 extension StoreEntry: Sendable where Key: Sendable, Value: Sendable {}
 
 /// A write that has left the record cache.
+@usableFromInline
 package struct StoreUpdate<Key, Value> {
     package let key: Key
     /// Nil for a deletion.

@@ -74,6 +74,7 @@ public final class WindowStore<Key, Value> {
     }
 
     /// Replaces the value of a window with the result of `transform`, and serializes the key only once.
+    @usableFromInline
     package func update(
         _ key: Key, windowStart: Int64,
         _ transform: (Timestamped<Value>?) throws -> Timestamped<Value?>
@@ -100,6 +101,7 @@ public final class WindowStore<Key, Value> {
     package func extendRetentionWhenCached() { access.store.extendsRetentionWhenCached = true }
 
     /// See `KeyValueStore.setFlushListener`.
+    @usableFromInline
     package func setFlushListener(
         sendOldValues: Bool,
         _ listener: @escaping (StoreUpdate<Windowed<Key>, Value>) throws -> Void
