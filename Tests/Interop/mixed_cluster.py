@@ -183,8 +183,8 @@ class MixedCluster(Cluster):
     def tool(self, name, *arguments, implementation=MARTLET, check=True):
         """Runs a tool of `implementation` against this cluster, and returns its completed process."""
         connection = ["--bootstrap-server", self.bootstrap, "--command-config", self.client_properties]
-        # Only `cluster` takes its connection flags after the subcommand.
-        arguments = [*arguments, *connection] if name == "cluster" else [*connection, *arguments]
+        # These tools take their connection flags after the subcommand.
+        arguments = [*arguments, *connection] if name in ("cluster", "migrate") else [*connection, *arguments]
         if implementation == KAFKA:
             return distribution.tool(name, *arguments, check=check)
         return run(name, *arguments, check=check, timeout=TIMEOUT)
