@@ -137,12 +137,13 @@ class FromKafka(Page):
         (before,) = found["Check the cluster"]
         # Accept exit status 2, because replacing a single node causes downtime.
         self.assertIn("0 errors", shell(before + " || [ $? -eq 2 ]"))
-        self.assertIn("It is safe to stop any one node now.", shell(found["Replace the nodes"][0]))
-        printed = "".join(shell(script) for script in found["Moving topics"])
+        (status,) = found["Replace the nodes"]
+        self.assertIn("It is safe to stop any one node now.", shell(status + " --accept-downtime"))
+        *move, after = found["Moving topics"]
+        printed = "".join(shell(script) for script in move)
         self.assertIn("Created topic orders.", printed)
         self.assertIn("orders:0:2\n", printed)
         self.assertRegex(printed, r"billing\s+orders\s+0\s+0")
-        (after,) = found["Afterwards"]
         # Accept exit status 2, because a quorum with one controller causes a warning.
         self.assertIn("agree on offsets 0 to 1", shell(after + " || [ $? -eq 2 ]"))
 
