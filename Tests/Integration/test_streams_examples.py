@@ -1,4 +1,4 @@
-"""Runs the tutorial of MartletStreams, and checks that the guides quote the code in docs/examples/streams."""
+"""Runs the tutorial of MartletStreams, and checks that the guides and the README quote docs/examples."""
 
 import glob
 import os
@@ -23,8 +23,10 @@ def read(*patterns):
 
 class Guides(unittest.TestCase):
     def test_every_swift_block_is_an_excerpt_of_an_example(self):
-        sources = [" ".join(text.split()) for _, text in read("docs/examples/streams/*/*.swift")]
-        excerpts = [(path, block) for path, text in read("docs/streams/*.md", "Sources/Streams/*/*.docc/*.md")
+        sources = [" ".join(text.split()) for _, text in read(
+            "docs/examples/streams/*/*.swift", "docs/examples/swift/Sources/*/*.swift")]
+        pages = read("README.md", "docs/streams/*.md", "Sources/Streams/*/*.docc/*.md")
+        excerpts = [(path, block) for path, text in pages
                     for block in re.findall(r"```swift\n(.*?)```", text, re.DOTALL)]
         self.assertGreater(len(excerpts), 10)
         for path, block in excerpts:
