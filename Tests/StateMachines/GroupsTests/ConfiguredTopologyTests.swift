@@ -59,6 +59,35 @@ struct ConfiguredTopologyTests {
         #expect(plan.problem?.kind == .missingInternalTopics)
     }
 
+    @Test func `the cycle of a foreign-key join gets the partition counts of its tables`() throws {
+        let plan = try plan(
+            [
+                .init(
+                    subtopologyID: "0", repartitionSinkTopics: ["last"],
+                    repartitionSourceTopics: [.init(name: "groups")]),
+                .init(
+                    subtopologyID: "1", sourceTopics: ["left"],
+                    repartitionSinkTopics: ["groups", "subscriptions"],
+                    repartitionSourceTopics: [.init(name: "responses")],
+                    copartitionGroups: [.init(sourceTopics: [0], repartitionSourceTopics: [0])]),
+                .init(
+                    subtopologyID: "2", sourceTopics: ["right"],
+                    repartitionSinkTopics: ["responses"],
+                    repartitionSourceTopics: [.init(name: "subscriptions")],
+                    copartitionGroups: [.init(sourceTopics: [0], repartitionSourceTopics: [0])]),
+                .init(subtopologyID: "3", repartitionSourceTopics: [.init(name: "last")]),
+            ], [("left", 3), ("right", 5)])
+        #expect(plan.counts == ["subscriptions": 5, "responses": 3, "groups": 3, "last": 3])
+        #expect(plan.problem?.kind == .missingInternalTopics)
+    }
+
+    @Test func `a cycle without a source topic is reported as a missing source`() throws {
+        let part = Topology.Part(
+            subtopologyID: "0", repartitionSinkTopics: ["r"],
+            repartitionSourceTopics: [.init(name: "r")])
+        #expect(try plan([part], []).problem?.kind == .missingSourceTopics)
+    }
+
     @Test func `a repartition topic that no subtopology writes is reported as a missing source`()
         throws
     {

@@ -75,12 +75,32 @@ struct InternalTopicPartitionCounter {
                 }
             }
         }
+        deriveCountsInCycles(readers: readers, largestSoFar: largestSoFar)
         guard flexible.allSatisfy({ partitionCounts[$0] != nil }) else {
             throw StreamsStatus(
                 .missingSourceTopics,
                 "Failed to compute number of partitions for all repartition topics, make sure all "
                     + "user input topics are created and all pattern subscriptions match at least "
                     + "one topic in the cluster")
+        }
+    }
+
+    /// Derives the counts of the topics in and after cycles, which have no topological order. Every foreign-key join has
+    /// a cycle. As in Kafka, a topic gets the largest count that is known among the inputs of its first writer.
+    private mutating func deriveCountsInCycles(
+        readers: [Identifier: [Int]], largestSoFar: [Identifier: Int32]
+    ) {
+        var queue = Array(parts.indices)[...]
+        var finished: Set<Int> = []
+        while let index = queue.popFirst() {
+            guard !finished.contains(index), let count = maxPartitionCount(of: parts[index].inputs)
+            else { continue }
+            finished.insert(index)
+            for topic in parts[index].repartitionSinkTopics
+            where flexible.contains(topic) && partitionCounts[topic] == nil {
+                partitionCounts[topic] = max(largestSoFar[topic] ?? 0, count)
+                queue += readers[topic] ?? []
+            }
         }
     }
 
