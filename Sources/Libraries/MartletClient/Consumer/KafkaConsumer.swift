@@ -15,6 +15,8 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
     private let deserializer: RecordDeserializer<Key, Value>
     private let operationTimeout: Duration
     private let isStopped = Atomic(false)
+    /// True once `close` has begun. An interrupt would then abandon the final commit and the leave request.
+    private let isClosing = Mutex(false)
 
     init(
         _ client: ClientConfiguration, _ consumer: ConsumerConfiguration,
@@ -124,11 +126,12 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
     /// Makes ``records`` end after the record in process. Call this method from any thread for a graceful shutdown.
     public func stop() {
         isStopped.store(true, ordering: .relaxed)
-        base.interrupt()
+        isClosing.withLock { if !$0 { base.interrupt() } }
     }
 
     /// Ends the consumer's scope. If the scope threw an error, the record in process is not committed.
     func close(isLastRecordProcessed: Bool) async {
+        isClosing.withLock { $0 = true }
         base.finishLastRecord(isProcessed: isLastRecordProcessed)
         await base.close()
     }
