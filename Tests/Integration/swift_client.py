@@ -62,6 +62,9 @@ class Scenarios:
     def test_a_share_group_redelivers_only_released_records(self):
         run_scenario("shareGroup", self.cluster)
 
+    def test_a_stop_during_the_close_does_not_interrupt_it(self):
+        run_scenario("repeatedStop", self.cluster)
+
     def test_the_admin_client_manages_topics_and_groups(self):
         run_scenario("admin", self.cluster)
 

@@ -38,6 +38,15 @@ class Security(unittest.TestCase):
                          sasl_jaas_config=scram("ann", PASSWORDS["ann"]), **tls)
 
 
+class Operations(unittest.TestCase):
+    def test_the_admin_client_manages_acls_quotas_and_reassignments(self):
+        authorizer = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                      "super.users": "User:ANONYMOUS"}
+        with Cluster(1, **SETTINGS, **authorizer) as cluster:
+            cluster.start()
+            run_scenario("operations", cluster)
+
+
 class ExamplePackage(unittest.TestCase):
     def call(self, directory, *command):
         done = subprocess.run(command, cwd=directory, capture_output=True, text=True, timeout=BUILD_TIMEOUT)

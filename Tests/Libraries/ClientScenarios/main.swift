@@ -12,6 +12,8 @@ let scenarios: [String: @Sendable (Scenario) async throws -> Void] = [
     "transactions": { try await $0.transactions() },
     "shareGroup": { try await $0.shareGroup() },
     "admin": { try await $0.admin() },
+    "operations": { try await $0.operations() },
+    "repeatedStop": { try await $0.repeatedStop() },
     "badInput": { try await $0.badInput() },
     "cancellation": { try await $0.cancellation() },
     "unreachable": { try await $0.unreachable() },

@@ -3,14 +3,14 @@ internal import ClientAdmin
 internal import ClientSetup
 internal import Model
 
-/// A client that manages topics and consumer groups.
+/// A client that manages topics, consumer groups, ACLs, quotas and reassignments.
 ///
 /// Obtain one from ``KafkaClient/withAdmin(_:)``. Any number of tasks may share it. Each method retries transient
 /// failures until ``KafkaConfiguration/operationTimeout``, and throws ``KafkaError`` or `CancellationError`. A
 /// cancelled change may still take effect. Brokers learn of a change asynchronously, so a read that follows it may be
 /// stale.
 public final class KafkaAdmin: Sendable {
-    private let base: Admin
+    let base: Admin
     private let thread: ClientThread
 
     init(_ client: ClientConfiguration, thread: ClientThread) {
