@@ -519,7 +519,8 @@ let projectTests: [Target] = [
         name: "ClientBench", dependencies: ["MartletClient"], path: "Tests/Libraries/ClientBench",
         swiftSettings: settings(.speed)),
     .executableTarget(
-        name: "StreamsScenarios", dependencies: ["Bytes", "Platform", "MartletStreams"],
+        name: "StreamsScenarios",
+        dependencies: ["Bytes", "Platform", "MartletStreams", "MartletStreamsTesting"],
         path: "Tests/Streams/StreamsScenarios", swiftSettings: settings(.speed)),
     .testTarget(
         name: "ArchitectureTests",

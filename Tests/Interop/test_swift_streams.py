@@ -4,9 +4,10 @@ import unittest
 
 from mixed_cluster import KAFKA, MixedCluster
 from streams_application import SINGLE_NODE, Scenarios
+from streams_partitions import PartitionScenarios
 
 
-class AgainstKafka(Scenarios, unittest.TestCase):
+class AgainstKafka(Scenarios, PartitionScenarios, unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = MixedCluster(1, **SINGLE_NODE)

@@ -46,7 +46,7 @@ extension StreamsApplication {
 /// The handle for reading the local partitions of one store. It stays valid across rebalances.
 ///
 /// A query runs on the thread of its task, between two records. Under exactly-once, it sees only committed state.
-/// All methods throw `QueryError`, `StateStoreError` or the error of a serde.
+/// All methods throw `QueryError`, `StateStoreError`, `CancellationError` or the error of a serde.
 public struct StoreQuery<Store: QueryableStore>: Sendable {
     let application: StreamsApplication
     let name: String

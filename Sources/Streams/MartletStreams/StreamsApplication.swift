@@ -66,7 +66,7 @@ public final class StreamsApplication: Sendable {
     /// - Throws: `StreamsError` if a record caused the failure, and otherwise `ApplicationError`.
     public func run() async throws {
         try await withTaskCancellationHandler {
-            try await onControlLoop { [self] control, done in
+            try await onControlLoop(isCancellable: false) { [self] control, done in
                 guard control.instance == nil else {
                     throw ApplicationError(
                         .invalidState, "The application has already run. Create another one.")
@@ -165,23 +165,28 @@ public final class StreamsApplication: Sendable {
         return instance
     }
 
-    /// Runs `body` on the control loop. It must either throw, or call its completion exactly once.
+    /// Runs `body` on the control loop. It must either throw, or call its completion exactly once. If `isCancellable`
+    /// is true, cancellation ends the wait, but not the operation.
     func onControlLoop<Value: Sendable>(
+        isCancellable: Bool = true,
         _ body:
             @escaping @Sendable (Control, @escaping (Result<Value, any Error>) -> Void) throws ->
             Void
     ) async throws -> Value {
         // The event loops stop when this object is released.
         defer { withExtendedLifetime(self) {} }
-        return try await withCheckedThrowingContinuation { continuation in
-            control.post { control in
-                do {
-                    try body(control) { continuation.resume(with: $0) }
-                } catch {
-                    continuation.resume(throwing: error)
-                }
+        if isCancellable { try Task.checkCancellation() }
+        let result = OperationResult<Result<Value, any Error>>()
+        control.post { control in
+            do {
+                try body(control, result.resolve)
+            } catch {
+                result.resolve(.failure(error))
             }
         }
+        return try await result.value {
+            if isCancellable { result.resolve(.failure(CancellationError())) }
+        }.get()
     }
 }
 

@@ -29,7 +29,7 @@ extension StreamsInstance {
             cell.thread?.isPaused = isPaused
         }
         member.onEffect = { [weak self] in self?.perform($0, for: index) }
-        member.advance()
+        if mayJoin { member.start() }
         publish(ThreadMetrics(index: index), ofThread: index)
         shareMemory()
         return index

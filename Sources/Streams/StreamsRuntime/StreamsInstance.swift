@@ -55,6 +55,8 @@ package final class StreamsInstance {
     private(set) var state = ApplicationState.created
     private(set) var closeOptions = CloseOptions()
     private(set) var stopsApplication = false
+    /// True once the topology has been compared with the cluster's internal topics.
+    private(set) var mayJoin = false
     private var directory: StateDirectory?
     private var failure: (any Error)?
     private var closeTimer: TimerID?
@@ -96,12 +98,24 @@ package final class StreamsInstance {
             {
                 log.write(.warning, "The topology abandons some of its earlier state:\n\(orphans)")
             }
+            checkInternalTopics { [weak self] in self?.joinGroup(saving: summary) }
             resolveInputTopics { [weak self] in
                 self?.startThreads($0, directory: directory.path, processID: processID)
             }
         } catch {
             fail(error)
         }
+    }
+
+    /// Lets the members join. A rejected topology must replace neither the saved summary nor the group's topology.
+    private func joinGroup(saving summary: StateSummary) {
+        do {
+            try directory?.save(summary)
+        } catch {
+            return fail(error)
+        }
+        mayJoin = true
+        for index in threads.keys.sorted() { threads[index]?.member.start() }
     }
 
     private func startThreads(_ inputTopics: [Int: [String]], directory: String, processID: String)

@@ -1,9 +1,12 @@
 import Bytes
 import MartletStreams
 import Platform
+import Synchronization
 
 /// The commands with which a test controls and queries the application. Each is one line of words.
 enum Command {
+    private final class Flag: Sendable { let isBlocked = Atomic(false) }
+
     static func serve(_ application: StreamsApplication, cancel: @escaping @Sendable () -> Void)
         throws
     {
@@ -51,13 +54,37 @@ enum Command {
         return ""
     }
 
-    /// Performs `VERB STORE KEY [stale | TOPIC:PARTITION:OFFSET]`. The key of a range is its lower bound.
+    /// Cancels a query while its closure blocks the processing thread. Returns only if the cancellation ends the wait.
+    private static func cancelQuery(_ query: StoreQuery<KeyValueStore<String, Int64>>) async throws
+        -> String
+    {
+        let flag = Flag()
+        defer { flag.isBlocked.store(false, ordering: .relaxed) }
+        return try await withThrowingTaskGroup { group in
+            group.addTask {
+                try await query.read(partition: 0) { _ in
+                    flag.isBlocked.store(true, ordering: .relaxed)
+                    while flag.isBlocked.load(ordering: .relaxed) {}
+                    return "completed"
+                }.value
+            }
+            while !flag.isBlocked.load(ordering: .relaxed) { await Task.yield() }
+            group.cancelAll()
+            return try await group.next() ?? ""
+        }
+    }
+
+    /// Performs `VERB STORE KEY [stale | lag=OFFSETS | TOPIC:PARTITION:OFFSET]`. The key of `range` is its lower bound,
+    /// and that of `all-windows` and `all-sessions` is `KEY,KEY,TIME,TIME` with inclusive bounds.
     private static func query(_ words: [String], on application: StreamsApplication) async throws
         -> String
     {
         guard words.count >= 3 else { throw ScenarioError("Unknown command \(words).") }
         let (name, key) = (words[1], words[2])
         var options = QueryOptions(allowsStaleReads: words.last == "stale")
+        if let last = words.last, last.hasPrefix("lag=") {
+            options = QueryOptions(allowsStaleReads: true, maxLag: Int64(last.dropFirst(4)))
+        }
         let bound = words.last?.split(separator: ":") ?? []
         if bound.count == 3, let partition = Int32(bound[1]), let offset = Int64(bound[2]) {
             options.positionBound = [
@@ -84,6 +111,18 @@ enum Command {
         case "sessions":
             let sessions = try await store(SessionStore<String, Int64>.self).findSessions(key).value
             return list(sessions.map { "\($0.key.window.start)=\($0.value)" })
+        case "all-windows", "all-sessions":
+            let bounds = key.split(separator: ",").map(String.init)
+            let times = (Int64(bounds[2]) ?? 0)...(Int64(bounds[3]) ?? .max)
+            let results =
+                words[0] == "all-windows"
+                ? try await store(WindowStore<String, Int64>.self).fetchAll(
+                    fromKey: bounds[0], throughKey: bounds[1], starts: times)
+                : try await store(SessionStore<String, Int64>.self).findAllSessions(
+                    fromKey: bounds[0], throughKey: bounds[1], ends: times)
+            return list(
+                results.flatMap(\.value).map { "\($0.key.key)@\($0.key.window.start)=\($0.value)" })
+        case "cancel-query": return try await cancelQuery(store(KeyValueStore<String, Int64>.self))
         case "versions":
             let versions = try await store(VersionedStore<String, Int64>.self).versions(of: key)
                 .value

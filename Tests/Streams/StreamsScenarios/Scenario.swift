@@ -9,6 +9,10 @@ enum Scenario {
         "numbers": numbers,
         "merge": merge,
         "stores": stores,
+        "partitioned": partitioned,
+        "quiet": quiet,
+        "source-table": sourceTable,
+        "sliding": sliding,
         "filter": Workload.scenario { $0.filter() },
         "word-count": Workload.scenario { $0.wordCount() },
         "windowed-count": Workload.scenario { $0.windowedCount() },
@@ -16,7 +20,7 @@ enum Scenario {
         "table": Workload.scenario { $0.table() },
     ]
 
-    private static func topic(_ suffix: String, _ properties: Properties) -> String {
+    static func topic(_ suffix: String, _ properties: Properties) -> String {
         "\(properties["application.id"] ?? "")-\(suffix)"
     }
 
@@ -27,6 +31,8 @@ enum Scenario {
             properties["test.store"] ?? "counts", key: .string, value: .int64
         )
         .inMemory(properties["test.memory"] == "true")
+        let unlogged = Stores.keyValue("unlogged", key: .string, value: .int64).inMemory()
+            .withoutLogging()
         let input: SourceTopics =
             properties["test.pattern"].map { .pattern($0) } ?? .names([topic("in", properties)])
         let lines = try topology.addSource("lines", topics: input, key: .string, value: .string)
@@ -51,6 +57,9 @@ enum Scenario {
                 try store.put(record.key ?? "", count + 1)
                 try context.forward(record.withValue(String(count + 1)))
             }
+        }
+        if properties["test.unlogged"] == "true" {
+            try topology.addStore(unlogged, connectedTo: ["count"])
         }
         try topology.addSink(
             "totals", topic: topic("out", properties), parents: [totals], key: .string,

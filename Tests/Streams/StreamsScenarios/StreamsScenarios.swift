@@ -1,5 +1,6 @@
 import Bytes
 import MartletStreams
+import MartletStreamsTesting
 import Platform
 
 /// The application that the process tests of MartletStreams run.
@@ -8,7 +9,8 @@ import Platform
 ///
 /// `Scenario.all` lists the scenarios. Properties that start with `test.` go to the scenario. The program prints one
 /// line per event, and responds to each `Command` on standard input with `response ok` or `response error`.
-/// SIGTERM shuts it down. The exit status is 1 after a failure.
+/// SIGTERM shuts it down. The exit status is 1 after a failure. With `test.driver=true`, it passes the records on
+/// standard input to the test driver instead.
 @main
 enum StreamsScenarios {
     static func main() async {
@@ -30,10 +32,16 @@ enum StreamsScenarios {
                 separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             properties[String(parts[0])] = parts.dropFirst().joined()
         }
+        if properties["test.driver"] == "true" {
+            return try drive(makeTopology(properties), properties)
+        }
         var configuration = try StreamsConfiguration(
             properties: properties.filter { !$0.key.hasPrefix("test.") })
         configuration.log = { emit("\($0) \($1)") }
-        configuration.runtime.onEvent = report
+        configuration.runtime.onEvent = { [isVerbose = properties["test.events"] == "true"] event in
+            report(event)
+            if isVerbose { reportProgress(event) }
+        }
         let responses: [String: UncaughtErrorResponse] = [
             "replace": .replaceThread, "application": .stopApplication,
         ]
@@ -49,6 +57,31 @@ enum StreamsScenarios {
         let running = Task.detached { try await application.run() }
         try Command.serve(application, cancel: running.cancel)
         try await running.value
+    }
+
+    /// Reads lines of the form `TOPIC TIMESTAMP KEY [VALUE]`, and prints the final rows of the output.
+    private static func drive(_ topology: Topology, _ properties: Scenario.Properties) throws {
+        let driver = try TopologyTestDriver(topology)
+        while let words = readLine()?.split(separator: " ").map(String.init) {
+            try driver.input(words[0], key: .string, value: .string)
+                .pipe(key: words[2], value: words.dropFirst(3).first, timestamp: Int64(words[1]))
+        }
+        let output = driver.output(Scenario.topic("out", properties), key: .string, value: .string)
+        for (key, value) in try output.readTable() { emit("\(key) \(value)") }
+    }
+
+    private static func reportProgress(_ event: StreamsEvent) {
+        switch event {
+        case .stateChanged: break
+        case .restoreStarted(let progress), .batchRestored(let progress),
+            .restoreCompleted(let progress),
+            .restoreSuspended(let progress), .standbyStarted(let progress),
+            .standbyUpdated(let progress),
+            .standbySuspended(let progress):
+            let name = "\(event)".prefix { $0 != "(" }
+            emit(
+                "event \(name) \(progress.store) \(progress.restoredRecords) \(progress.lag ?? -1)")
+        }
     }
 
     @Sendable private static func report(_ event: StreamsEvent) {

@@ -17,8 +17,9 @@ public struct ProcessingOptions: Sendable {
     public var timestampPolicy = TimestampPolicy.failOnInvalid
 
     /// The time without input after which stream time follows the wall clock, so that windows close. It applies only
-    /// while no input of the task has lag. Records that arrive afterwards can be late, so results then depend on
-    /// timing. At nil, only records advance stream time, as in Kafka.
+    /// while the brokers confirm that the task has read all its inputs, and ignores the lag of upstream tasks. Records
+    /// that arrive afterwards can be late, so results then depend on timing.
+    /// At nil, only records advance stream time, as in Kafka.
     public var quietInputTimeout: Duration?
 
     /// The minimum wall-clock time between two searches for closed windows by joins and emit-on-close aggregations.

@@ -11,6 +11,9 @@ package final class StreamTask {
     package let state: TaskState
     /// True if the task has made progress since the last commit.
     package private(set) var needsCommit = false
+    /// The latest wall-clock time at which the task is known to have received all records of its inputs. Only the time
+    /// up to it counts as quiet.
+    package var inputCompleteTime = Int64.max
 
     private let context: TaskContext
     private var graph = NodeGraph()
@@ -182,11 +185,11 @@ package final class StreamTask {
         }
         guard let quietInputTimeout, now >= nextQuietAdvance else { return }
         nextQuietAdvance = now.saturatingAdd(min(quietInputTimeout, 1000))
-        guard lastActivity.streamTime >= 0, !group.hasRecords,
+        let quietTime = min(now, inputCompleteTime).saturatingSubtract(lastActivity.wallClock)
+        guard quietTime >= quietInputTimeout, lastActivity.streamTime >= 0, !group.hasRecords,
             group.queues.allSatisfy({ $0.lag == 0 })
         else { return }
-        let time = lastActivity.streamTime.saturatingAdd(
-            now.saturatingSubtract(lastActivity.wallClock))
+        let time = lastActivity.streamTime.saturatingAdd(quietTime)
         guard time > context.streamTime else { return }
         (context.streamTime, quietStreamTime, needsCommit) = (time, time, true)
         for hook in context.quietInputHooks {

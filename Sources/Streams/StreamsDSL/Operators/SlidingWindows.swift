@@ -33,7 +33,8 @@ extension TimeWindowProcessor {
             starts.append(window.start)
             if window.start > time { continue }
             if window.end < time {
-                (latestBefore, previousTime) = (stored, stored.timestamp)
+                // The limit applies only to a corrupt changelog, whose timestamps can have any value.
+                (latestBefore, previousTime) = (stored, min(stored.timestamp, window.end))
                 continue
             }
             try update(

@@ -19,6 +19,8 @@ final class ChangelogCursor {
     fileprivate(set) var restoredRecords = 0
     /// True if the changelog no longer has `position`, so that the local state must be rebuilt.
     fileprivate(set) var isOutOfRange = false
+    /// True if the local state was restored from an earlier topic with the same name.
+    var isTopicRecreated = false
     fileprivate let apply: ([InputRecord], _ position: Int64) throws -> Void
 
     init(
@@ -38,8 +40,11 @@ final class ChangelogCursor {
     /// True if the position has reached the end. The last record can be earlier, because of transaction markers.
     var isCaughtUp: Bool { endOffset.map { (position ?? 0) >= $0 } ?? false }
 
-    /// True if the local state does not match the changelog, for example because the topic was recreated.
-    var isInvalid: Bool { isOutOfRange || (!isBounded && (startOffset ?? 0) > (endOffset ?? .max)) }
+    /// True if the local state does not match the changelog. Stores commit after the group's offsets, so a store that
+    /// is beyond the committed offset of its source topic shows that the offset was reset.
+    var isInvalid: Bool {
+        isOutOfRange || isTopicRecreated || (startOffset ?? 0) > (endOffset ?? .max)
+    }
 
     fileprivate var needsFetching: Bool { !isBounded || (endOffset != nil && !isCaughtUp) }
 

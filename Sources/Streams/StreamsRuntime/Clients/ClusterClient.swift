@@ -10,6 +10,9 @@ package final class ClusterClient {
     /// The leader and its epoch for each partition of a topic.
     package typealias Leaders = [(node: BrokerID, epoch: Int32)]
 
+    /// The ID of a topic, which is zero if the broker did not send it, and the leaders of its partitions.
+    typealias Topic = (id: UUID, leaders: Leaders)
+
     struct Reply<Response> {
         let response: Response
         let version: Int16
@@ -21,7 +24,7 @@ package final class ClusterClient {
     private static let initialTimeout = Duration.seconds(3)
 
     private let driver: ClientDriver
-    private let groupID: Identifier
+    let groupID: Identifier
     private let timeoutMax: Duration
     private var consecutiveTimeouts = 0
     private var coordinator: BrokerID?
@@ -156,6 +159,16 @@ package final class ClusterClient {
         of topics: [String]?, creatingTopics: Bool = false,
         then: @escaping Completion<[String: Leaders]>
     ) {
+        fetchTopics(topics, creatingTopics: creatingTopics) {
+            then($0.map { $0.mapValues(\.leaders) })
+        }
+    }
+
+    /// Fetches the IDs and leaders of these topics, or of all topics except Kafka's own. Missing topics are omitted.
+    func fetchTopics(
+        _ topics: [String]?, creatingTopics: Bool = false,
+        then: @escaping Completion<[String: Topic]>
+    ) {
         var request = MetadataRequest()
         request.allowAutoTopicCreation = creatingTopics
         request.topics = topics?.map { name in
@@ -166,7 +179,7 @@ package final class ClusterClient {
         let outgoing = OutgoingRequest(
             request, versions: 7...MetadataRequest.validVersions.upperBound)
         send(outgoing, to: .any, then: then) { (response: MetadataResponse) throws(ClientError) in
-            var found: [String: Leaders] = [:]
+            var found: [String: Topic] = [:]
             for topic in response.topics {
                 guard let name = topic.name?.text, topics != nil || !topic.isInternal else {
                     continue
@@ -176,8 +189,11 @@ package final class ClusterClient {
                         topic.errorCode, message: "Topic \(name): \(topic.errorCode.name).")
                 }
                 guard !topic.partitions.isEmpty else { continue }
-                found[name] = topic.partitions.sorted { $0.partitionIndex < $1.partitionIndex }
-                    .map { (BrokerID($0.leaderID), $0.leaderEpoch) }
+                let leaders: Leaders = topic.partitions.sorted {
+                    $0.partitionIndex < $1.partitionIndex
+                }
+                .map { (BrokerID($0.leaderID), $0.leaderEpoch) }
+                found[name] = (topic.topicID, leaders)
             }
             return found
         }
@@ -298,7 +314,7 @@ package final class ClusterClient {
         return offsets
     }
 
-    private func send<Response: ResponseMessage, Value>(
+    func send<Response: ResponseMessage, Value>(
         _ request: OutgoingRequest, to destination: RequestDestination,
         then: @escaping Completion<Value>,
         convert: @escaping (Response) throws(ClientError) -> Value

@@ -63,9 +63,11 @@ final class ThreadProducer {
     }
 
     var hasBacklog: Bool { !backlog.isEmpty }
-    /// True if all records have been acknowledged or passed to the production error handler.
+    /// True if all records have been acknowledged or passed to the production error handler. After a failure, records
+    /// are discarded, so their input offsets must not be committed.
     var isFlushed: Bool {
-        backlog.isEmpty && rejections.isEmpty && freeTokens.count == inFlight.count
+        failure == nil && backlog.isEmpty && rejections.isEmpty
+            && freeTokens.count == inFlight.count
     }
 
     // MARK: Sending

@@ -17,6 +17,7 @@ final class GroupMember {
     private let cluster: ClusterClient
     private let loop: any EventLoop
     private var timer: TimerID?
+    private var hasStarted = false
 
     init(thread index: Int, context: InstanceContext, cluster: ClusterClient) throws {
         let join = try StreamsGroupHeartbeatRequest(joining: context, thread: index)
@@ -26,6 +27,12 @@ final class GroupMember {
         (groupID, memberID) = (join.groupID, join.memberID)
         self.cluster = cluster
         loop = context.environment.control.loop
+    }
+
+    /// Joins the group. The member sends no request before this call.
+    func start() {
+        hasStarted = true
+        advance()
     }
 
     /// Passes an event without effects to the state machine.
@@ -43,12 +50,15 @@ final class GroupMember {
     func close(leavesGroup: Bool, stopsApplication: Bool) {
         isClosing = true
         handle { machine, _ in
-            machine.close(leavesGroup: leavesGroup, stopsApplication: stopsApplication)
+            machine.close(
+                leavesGroup: leavesGroup && hasStarted,
+                stopsApplication: stopsApplication && hasStarted)
         }
     }
 
     /// Sends the request that is due, or sets a timer for it.
-    func advance() {
+    private func advance() {
+        guard hasStarted else { return }
         if let pending = timer.take() { loop.cancelTimer(pending) }
         switch machine.nextRequest(now: loop.now) {
         case .heartbeat(let request): heartbeat(request)

@@ -53,7 +53,7 @@ package struct StateDirectory {
         return id
     }
 
-    /// Compares the topology's state with that of the last start, and saves it. Returns the difference if
+    /// Compares the topology's state with that of the last start. Returns the difference if
     /// `allowsOrphans` is true and state is orphaned.
     func checkTopology(_ summary: StateSummary, allowsOrphans: Bool) throws(ApplicationError)
         -> String?
@@ -74,8 +74,14 @@ package struct StateDirectory {
                     + "operators their previous names. To abandon the state, set allow.orphaned.state=true."
             )
         }
-        try write(summary.text, to: Self.summaryFile)
         return difference
+    }
+
+    /// Saves the topology's state for the next start's `checkTopology`.
+    func save(_ summary: StateSummary) throws(ApplicationError) {
+        if try read(Self.summaryFile) != summary.text {
+            try write(summary.text, to: Self.summaryFile)
+        }
     }
 
     /// Deletes all local state. The process ID stays, so that the next start fences this instance's producers.

@@ -34,6 +34,8 @@ final class ManagedTask {
     var prepared: [InputOffset]?
     /// True if the task's input partitions have changed, so that it must commit and be opened again.
     var needsReopening = false
+    /// True once the stores have been compared with the IDs of all their changelog topics.
+    var hasCheckedTopicIDs = false
     /// The number of records to process before the thread checks its clock. It adapts to slow processors.
     var sliceSize = 1
     var endToEndLatency: Duration?

@@ -2,10 +2,11 @@ internal import Client
 internal import Model
 internal import Ports
 internal import StreamsCore
+internal import StreamsState
 
 /// The times at which a thread may send each kind of request. One request of each kind can be in flight.
 struct LookupSchedule {
-    enum Kind { case metadata, committedOffsets, standbyLimits, endOffsets, purge }
+    enum Kind { case metadata, committedOffsets, standbyLimits, endOffsets, inputEnds, purge }
 
     /// The time without progress after which a thread logs what it is waiting for.
     static let warningDelay = Duration.seconds(15)
@@ -39,6 +40,7 @@ extension StreamThread {
         if lookups.isDue(.committedOffsets, now: now), producer.isReady { fetchCommittedOffsets() }
         if lookups.isDue(.standbyLimits, now: now) { fetchStandbyLimits() }
         if lookups.isDue(.endOffsets, now: now) { fetchEndOffsets() }
+        if lookups.isDue(.inputEnds, now: now) { confirmQuietInputs() }
         if lookups.isDue(.purge, now: now), !lookups.purgeableOffsets.isEmpty {
             purgeRepartitionTopics()
         }
@@ -71,20 +73,53 @@ extension StreamThread {
     private var retryBackoff: Duration { context.settings.client.retryBackoff }
 
     private func fetchMetadata() {
-        let waiting = tasks.filter { $0.phase == .awaitingMetadata }
+        let waiting = tasks.filter { $0.phase == .awaitingMetadata || !$0.hasCheckedTopicIDs }
         guard !waiting.isEmpty || global?.hasMetadata == false || now >= lookups.nextMetadataRefresh
         else { return }
         let topics = Set(context.inputTopics.values.joined()).union(global?.task.topics ?? [])
+            .union(context.plan.merged.changelogTopics.map(\.name))
         let done = completion(of: .metadata, action: "fetch topic metadata") {
-            (thread, leaders: [String: ClusterClient.Leaders]) in
-            thread.apply(partitionCounts: leaders.mapValues(\.count))
+            (thread, topics: [String: ClusterClient.Topic]) in
+            thread.apply(topics)
         }
-        cluster.fetchLeaders(of: topics.sorted(), then: done)
+        cluster.fetchTopics(topics.sorted(), then: done)
     }
 
-    private func apply(partitionCounts counts: [String: Int]) -> Duration {
+    /// Records the IDs of the changelog topics in the stores, and invalidates the cursors of topics that were
+    /// recreated. Returns false if a topic is missing.
+    @discardableResult
+    private func checkTopicIDs(
+        of state: TaskState, cursors: [ChangelogCursor], in topics: [String: ClusterClient.Topic]
+    ) -> Bool {
+        var isComplete = true
+        for store in state.stores {
+            guard let topic = store.descriptor.changelogTopic else { continue }
+            guard let id = topics[topic]?.id else {
+                isComplete = false
+                continue
+            }
+            if store.changelogTopicID == .zero { store.changelogTopicID = id }
+            guard id != .zero, id != store.changelogTopicID else { continue }
+            for cursor in cursors where cursor.partition.topic.text == topic {
+                cursor.isTopicRecreated = true
+            }
+            // A running task has no cursors. It keeps its state, which is now the only copy.
+            guard cursors.isEmpty else { continue }
+            log.warn(
+                about: "recreated",
+                "Topic \(topic) was deleted and created again. Store \(store.name) will lose its earlier "
+                    + "contents when its task restarts or moves.")
+        }
+        return isComplete
+    }
+
+    private func apply(_ topics: [String: ClusterClient.Topic]) -> Duration {
+        let counts = topics.mapValues(\.leaders.count)
+        for task in tasks where checkTopicIDs(of: task.state, cursors: task.cursors, in: topics) {
+            task.hasCheckedTopicIDs = true
+        }
         context.status.update { $0.partitionCounts.merge(counts) { $1 } }
-        for task in tasks where task.role == .active {
+        for task in tasks where task.role == .active && task.hasCheckedTopicIDs {
             let topics = context.inputTopics[task.id.subtopology] ?? []
             guard topics.allSatisfy({ counts[$0] != nil }) else { continue }
             let partitions = topics.filter { counts[$0] ?? 0 > task.id.partition }
@@ -99,6 +134,7 @@ extension StreamThread {
             [runtime] in
             runtime.loop.wallTime.rawValue
         }
+        if let global { checkTopicIDs(of: global.task.state, cursors: global.cursors, in: topics) }
         assignChangelogs()
         let isComplete = context.inputTopics.values.joined().allSatisfy { counts[$0] != nil }
         let interval = min(Self.metadataRefreshInterval, context.settings.client.metadataMaxAge)
@@ -167,6 +203,24 @@ extension StreamThread {
         cluster.fetchEndOffsets(of: groups.flatMap(\.cursors).map(\.partition), then: done)
     }
 
+    /// Fetches the high watermarks of the inputs, so that the wall clock advances stream time only while a task has
+    /// read all records. The lag in the last fetch response is also zero during an outage or an open transaction.
+    private func confirmQuietInputs() {
+        guard let timeout = context.settings.processing.quietInputTimeout else { return }
+        let idle = tasks.filter { $0.phase == .running && $0.buffers.allSatisfy { $0.lag == 0 } }
+        guard !idle.isEmpty else { return }
+        let requestTime = wallTime
+        let done = completion(of: .inputEnds, action: "fetch the end offsets of inputs") {
+            (thread, ends: [TopicPartition: Int64]) in
+            for task in idle
+            where task.buffers.allSatisfy({ $0.position ?? -1 >= ends[$0.partition] ?? .max }) {
+                task.active?.inputCompleteTime = requestTime
+            }
+            return max(min(timeout, .seconds(1)) / 2, thread.retryBackoff)
+        }
+        cluster.fetchEndOffsets(of: idle.flatMap(\.partitions), then: done)
+    }
+
     private func purgeRepartitionTopics() {
         let offsets = lookups.purgeableOffsets
         let done = completion(
@@ -197,6 +251,7 @@ extension StreamThread {
             guard now - task.openTime >= LookupSchedule.warningDelay else { continue }
             let topics =
                 task.phase == .awaitingEndOffsets
+                    || (!task.hasCheckedTopicIDs && !task.cursors.isEmpty)
                 ? task.cursors.map(\.partition.topic.text)
                 : context.inputTopics[task.id.subtopology] ?? []
             let problem =

@@ -64,6 +64,13 @@ extension StreamThread {
                         .standby,
                         "\(subject) is a standby. Query the active host, or allow stale reads.")
             }
+            guard
+                task.role == .active
+                    || task.state.store(named: store)?.descriptor.changelogTopic != nil
+            else {
+                throw QueryError(
+                    .notPresent, "\(subject) has no changelog, so only the active host has it.")
+            }
             if let limit = query.maxLag,
                 task.cursors.contains(where: { $0.progress.lag ?? .max > limit })
             {

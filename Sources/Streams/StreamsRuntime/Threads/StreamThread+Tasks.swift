@@ -133,9 +133,16 @@ extension StreamThread {
     }
 
     private static func describeMismatch(of cursor: ChangelogCursor) -> String {
-        "Store \(cursor.store) of task \(cursor.task) is at offset \(cursor.position ?? 0), which topic "
-            + "\(cursor.partition.topic), partition \(cursor.partition.partition) does not have. The local state is "
-            + "deleted and restored."
+        let topic = "topic \(cursor.partition.topic), partition \(cursor.partition.partition)"
+        let offset = cursor.position ?? 0
+        let problem =
+            if cursor.isTopicRecreated {
+                "was restored from \(topic), which has been deleted and created again"
+            } else if cursor.isBounded && !cursor.isOutOfRange {
+                "is at offset \(offset) of \(topic), beyond the group's committed offset"
+            } else { "is at offset \(offset), which \(topic) does not have" }
+        return
+            "Store \(cursor.store) of task \(cursor.task) \(problem). The local state is deleted and restored."
     }
 
     /// Creates the processors of the active tasks that have restored their stores, and starts reading their inputs.
@@ -156,6 +163,7 @@ extension StreamThread {
                 options: context.settings.processing,
                 collector: TaskCollector(task: task.id, producer: producer))
             active.onDrop = logDrop(in: task.id.description)
+            active.inputCompleteTime = 0
             (task.active, task.phase, task.cursors) = (active, .running, [])
             try active.start(
                 inputTopics: task.partitions.map(\.topic.text), committed: task.committed,

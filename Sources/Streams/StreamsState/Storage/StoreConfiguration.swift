@@ -1,3 +1,5 @@
+internal import Model
+
 /// The settings of a store that do not depend on its key and value types.
 package struct StoreConfiguration: Hashable, Sendable {
     /// The kind of a store. All times are in milliseconds.
@@ -89,14 +91,18 @@ struct StoreMetadata: Equatable {
     var sequence: Int32 = 0
     /// For each changelog partition, the offset of the first record that the store does not contain.
     var offsets: [Int32: Int64] = [:]
+    /// The ID of the topic to which `offsets` refer, or zero if it is not known yet.
+    var topicID = UUID.zero
 
-    private static var version: Int32 { 1 }
+    private static var version: Int32 { 2 }
 
     var encoded: [UInt8] {
         var bytes: [UInt8] = []
         bytes.append(int32: Self.version)
         bytes.append(int64: observedTime)
         bytes.append(int32: sequence)
+        bytes.append(int64: Int64(bitPattern: topicID.high))
+        bytes.append(int64: Int64(bitPattern: topicID.low))
         for (partition, offset) in offsets.sorted(by: { $0.key < $1.key }) {
             bytes.append(int32: partition)
             bytes.append(int64: offset)
@@ -107,11 +113,15 @@ struct StoreMetadata: Equatable {
     /// Returns nil if `bytes` is malformed.
     static func decode(_ bytes: [UInt8]) -> StoreMetadata? {
         var reader = FieldReader(bytes)
-        guard reader.int32() == version, let time = reader.int64(), let sequence = reader.int32()
+        guard reader.int32() == version, let time = reader.int64(), let sequence = reader.int32(),
+            let high = reader.int64(), let low = reader.int64()
         else { return nil }
         var metadata = StoreMetadata(observedTime: time, sequence: sequence)
+        metadata.topicID = UUID(high: UInt64(bitPattern: high), low: UInt64(bitPattern: low))
         while reader.remaining > 0 {
-            guard let partition = reader.int32(), let offset = reader.int64() else { return nil }
+            guard let partition = reader.int32(), let offset = reader.int64(), offset >= 0 else {
+                return nil
+            }
             metadata.offsets[partition] = offset
         }
         return metadata

@@ -1,0 +1,89 @@
+internal import Client
+internal import Model
+internal import Ports
+internal import StreamsCore
+
+/// The comparison of the topology with the application's internal topics in the cluster. Unlike the check of the state
+/// directory, it also protects an instance that starts without local state.
+extension StreamsInstance {
+    /// Calls `then` unless the topology orphans internal topics, in which case the instance fails.
+    func checkInternalTopics(failures: Int = 0, then: @escaping () -> Void) {
+        guard !settings.runtime.allowsOrphanedState else { return then() }
+        findOrphanedTopics { [weak self] result in
+            guard let self, isActive else { return }
+            switch result {
+            case .success(nil): then()
+            case .success(let difference?):
+                fail(
+                    ApplicationError(
+                        .orphanedState,
+                        "The topology no longer uses some of the application's internal topics:\n\(difference)\n"
+                            + "Give the stores and operators their previous names. To abandon the state, set "
+                            + "allow.orphaned.state=true."))
+            case .failure(let error) where error.isTransient:
+                // A few failures are normal while a coordinator loads.
+                if failures >= 8 || !error.shouldRetryAfterBackoff {
+                    log.warn(
+                        about: "orphans", "Describing the group failed and is retried: \(error)")
+                }
+                let backoff = Duration.milliseconds(50).doubled(failures, upTo: .seconds(1))
+                loop.scheduleTimer(at: loop.now + backoff) { [weak self] in
+                    guard let self, isActive else { return }
+                    checkInternalTopics(failures: failures + 1, then: then)
+                }
+            case .failure(let error):
+                log.write(
+                    .warning,
+                    "The internal topics could not be checked for orphaned state: \(error)")
+                then()
+            }
+        }
+    }
+
+    /// Passes a diff of the internal topics to `done`, or nil if the topology orphans none.
+    private func findOrphanedTopics(_ done: @escaping ClusterClient.Completion<String?>) {
+        let used = Set(
+            (plan.merged.changelogTopics + plan.merged.repartitionSourceTopics).map(\.name))
+        let inputs = plan.merged.sourceTopics + (plan.global?.sourceTopics ?? [])
+        cluster.fetchInternalTopics { [cluster, id = settings.applicationID] result in
+            guard case .success(let previous) = result else { return done(result.map { _ in nil }) }
+            if let previous, used.isSuperset(of: previous) { return done(.success(nil)) }
+            cluster.fetchLeaders(of: nil) { result in
+                guard case .success(let topics) = result else {
+                    return done(result.map { _ in nil })
+                }
+                let added = used.filter { topics[$0] == nil }
+                let unused = Set(topics.keys).subtracting(used)
+                func diff(_ removed: Set<String>) -> String? {
+                    let lines =
+                        removed.sorted().map { "- " + $0 } + added.sorted().map { "+ " + $0 }
+                    return removed.isEmpty ? nil : lines.joined(separator: "\n")
+                }
+                if let previous { return done(.success(diff(unused.intersection(previous)))) }
+                // Only a streams group records its topology, so the takeover of a classic group must rely on names.
+                // Earlier versions of that application can have left topics behind, so only a rename counts.
+                let candidates = unused.subtracting(inputs).filter {
+                    Self.isInternalTopic($0, of: id)
+                }
+                guard !added.isEmpty, !candidates.isEmpty else { return done(.success(nil)) }
+                cluster.fetchGroupIDs { result in
+                    done(
+                        result.map { groups in
+                            diff(candidates.filter { Self.owner(of: $0, among: groups) == id })
+                        })
+                }
+            }
+        }
+    }
+
+    private static func isInternalTopic(_ topic: String, of applicationID: String) -> Bool {
+        topic.hasPrefix(applicationID + "-")
+            && ["-changelog", "-repartition"].contains(
+                where: topic.dropFirst(applicationID.count + 1).hasSuffix)
+    }
+
+    /// Returns the group with the longest ID that fits the topic's name, because one ID can be a prefix of another.
+    private static func owner(of topic: String, among groups: Set<String>) -> String? {
+        groups.filter { isInternalTopic(topic, of: $0) }.max { $0.count < $1.count }
+    }
+}

@@ -1,0 +1,72 @@
+"""Compares the final results of DSL operators on several partitions with those of the single-partition test driver."""
+
+import collections
+import random
+import subprocess
+
+from confluent_kafka import Producer
+
+from streams_application import TIMEOUT, ApplicationCase, wait_for
+from swift_client import program
+
+CUSTOMERS = [f"c{number}" for number in range(8)]
+
+
+def generate(generator, count):
+    """Returns records as (topic, timestamp, key, value). Table updates include deletions and changed foreign keys."""
+    records = []
+    for _ in range(count):
+        topic, customer = generator.choice(["orders", "customers", "in", "other"]), generator.choice(CUSTOMERS)
+        key, value = {"orders": (f"o{generator.randrange(20)}", customer),
+                      "customers": (customer, generator.choice(["north", "south", "east"]))
+                      }.get(topic, (f"e{generator.getrandbits(32)}", customer))
+        is_deletion = topic in ("orders", "customers") and generator.random() < 0.2
+        records.append((topic, generator.randrange(1, 6000), key, None if is_deletion else value))
+    return records
+
+
+class PartitionScenarios(ApplicationCase):
+    """A mixin that runs against both Martlet and Apache Kafka."""
+
+    def expected_rows(self, records):
+        lines = [f"{self.name}-{topic} {time_ms} {key} {value or ''}\n" for topic, time_ms, key, value in records]
+        done = subprocess.run(
+            [program("StreamsScenarios"), "partitioned", f"application.id={self.name}", "test.driver=true"],
+            input="".join(lines), capture_output=True, text=True, timeout=TIMEOUT)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return dict(line.split() for line in done.stdout.splitlines())
+
+    def rows(self):
+        latest = {record.key().decode(): record.value() for record in self.read(0)}
+        return {key: value.decode() for key, value in latest.items() if value is not None}
+
+    def test_joins_windows_and_regrouping_match_the_test_driver(self):
+        self.create("out", "customers")
+        self.create("orders", "in", "other", "windows", partitions=3)
+        self.create("reference", partitions=3)
+        self.producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True,
+                                  "partitioner": "murmur2_random", "log_level": 0})
+        generator, records = random.Random(34), []
+        # The second instance has no local state, and no cache that would combine updates.
+        for cache_bytes in 1 << 20, 0:
+            added = generate(generator, 150)
+            for topic, time_ms, key, value in added:
+                self.producer.produce(f"{self.name}-{topic}", key=key, value=value, timestamp=time_ms)
+            self.send()
+            records += added
+            instance = self.start("partitioned", processing_guarantee="exactly_once_v2", num_stream_threads=2,
+                                  statestore_cache_max_bytes=cache_bytes, transaction_timeout_ms=60_000)
+            expected = self.expected_rows(records)
+            self.assertEqual(len({key.split("/")[0] for key in expected}), 9)
+            wait_for(lambda: instance.process.poll() is not None or self.rows() == expected,
+                     lambda: f"{sorted(self.rows().items() ^ expected.items())}\n{instance.output}")
+            instance.stop()
+
+        # A sink partitions windowed keys as the Java client partitions their inner keys.
+        for customer in CUSTOMERS:
+            self.send("", topic="reference", key=customer)
+        partitions = collections.defaultdict(set)
+        for record in self.read(1, "windows", partitions=3):
+            partitions[record.key()[:-8]].add(record.partition())
+        self.assertEqual(partitions, {record.key(): {record.partition()}
+                                      for record in self.read(len(CUSTOMERS), "reference", partitions=3)})

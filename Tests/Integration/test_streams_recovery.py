@@ -1,0 +1,191 @@
+"""Tests MartletStreams applications with stale state, orphaned topics and quiet inputs, and their queries."""
+
+import struct
+import time
+
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+from cluster import run
+from streams_application import TIMEOUT, ApplicationCase, wait_for
+from test_streams_application import SingleNodeCase, configure_group
+
+
+class RecoveryCase(ApplicationCase, SingleNodeCase):
+    def delete_topic(self, suffix):
+        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete", "--topic", f"{self.name}-{suffix}")
+        wait_for(lambda: f"{self.name}-{suffix}" not in self.producer.list_topics(timeout=TIMEOUT).topics)
+
+    def commit_offset(self, group, offset):
+        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": group, "log_level": 0})
+        try:
+            consumer.commit(offsets=[TopicPartition(f"{self.name}-in", 0, offset)], asynchronous=False)
+        finally:
+            consumer.close()
+
+    def open_transaction(self, suffix, count, **record):
+        producer = Producer(
+            {"bootstrap.servers": self.cluster.bootstrap, "transactional.id": self.name, "log_level": 0})
+        producer.init_transactions(TIMEOUT)
+        producer.begin_transaction()
+        for _ in range(count):
+            producer.produce(f"{self.name}-{suffix}", **record)
+        self.assertEqual(producer.flush(TIMEOUT), 0)
+        return producer
+
+
+class StaleState(RecoveryCase):
+    def test_a_store_is_rebuilt_if_its_recreated_changelog_is_longer(self):
+        self.create("in", "out", partitions=1)
+        self.send("a a")
+        first = self.start("count")
+        first.wait_response("get counts a", "ok 2")
+        first.stop()
+        self.delete_topic("counts-changelog")
+        self.send("b c c c")
+        second = self.start("count")
+        second.wait_response("get counts c", "ok 3")
+        second.stop()
+        first.start()
+        first.wait_response("get counts c", "ok 3")
+        self.assertEqual(first.ask("range counts a"), "ok b=1 c=3")
+        self.assertIn("has been deleted and created again", first.output)
+
+    def test_a_global_store_is_rebuilt_if_its_topic_was_recreated(self):
+        self.create("in", "other", "out", "global", partitions=1)
+        self.send("Ada", topic="global")
+        instance = self.start("merge")
+        instance.wait_tasks(1)
+        instance.stop()
+        self.delete_topic("global")
+        self.create("global", partitions=1)
+        self.send("Grace", topic="global")
+        self.send("1")
+        instance.start()
+        self.assertEqual(self.values(1, partitions=1), ["1 Grace"])
+
+    def test_a_source_table_is_rebuilt_after_an_offset_reset(self):
+        self.create("in", "out", partitions=1)
+        self.send("x", "y")
+        instance = self.start("source-table", processing_guarantee="exactly_once_v2")
+        instance.wait_response("get counts y", "ok 1")
+        instance.stop()
+        self.commit_offset(self.name, 1)
+        instance.start()
+        instance.wait_line("state running")
+        self.assertIn("beyond the group's committed offset", instance.output)
+        self.assertIn("restored 0_0 rows 1", instance.lines)
+
+    def test_the_largest_timestamp_in_a_sliding_window_changelog_is_harmless(self):
+        self.create("in", "out", partitions=1)
+        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--partitions", "1",
+            "--topic", f"{self.name}-counts-changelog", "--config", f"message.timestamp.after.max.ms={2**63 - 1}")
+        self.send(struct.pack(">q", 1), topic="counts-changelog", key=b"k" + struct.pack(">qi", 1000, 0),
+                  timestamp=2**63 - 1)
+        self.send("", timestamp=2500)
+        instance = self.start("sliding")
+        wait_for(lambda: instance.process.poll() is not None or self.read(0, partitions=1))
+        instance.stop()
+        self.assertIn("restored 0_0 counts 1", instance.lines)
+
+
+class OrphanedTopics(RecoveryCase):
+    def test_an_instance_without_local_state_detects_a_renamed_store(self):
+        self.create("in", "out")
+        first = self.start("count")
+        first.wait_tasks(4)
+        first.stop()
+        fresh = self.start("count", test_store="totals")
+        self.assert_fails(fresh, f"- {self.name}-counts-changelog\n+ {self.name}-totals-changelog")
+        # The rejected topology has left no trace.
+        fresh.start(test_store="counts")
+        fresh.wait_line("state running")
+        fresh.stop()
+        fresh.start(test_store="totals", allow_orphaned_state="true")
+        fresh.wait_tasks(4)
+        fresh.stop()
+        self.start("count", test_store="totals").wait_line("state running")
+
+    def test_a_takeover_ignores_the_topics_of_an_application_with_a_longer_id(self):
+        self.create("in", "out", "old-changelog", "v2-counts-changelog")
+        for group in self.name, f"{self.name}-v2":
+            self.commit_offset(group, 0)
+        instance = self.start("count")
+        self.assert_fails(instance, f"topics:\n- {self.name}-old-changelog\n+ ")
+        self.delete_topic("old-changelog")
+        instance.start()
+        instance.wait_line("state running")
+
+    def test_a_new_application_ignores_topics_with_its_prefix(self):
+        self.create("in", "out", "v2-counts-changelog")
+        self.start("count").wait_line("state running")
+
+
+class QuietInput(RecoveryCase):
+    def test_a_window_stays_open_while_the_input_has_unread_records(self):
+        self.create("in", "out", partitions=1)
+        self.send("", timestamp=1000)
+        transaction = self.open_transaction("in", 1, key="k", value="", timestamp=1001)
+        instance = self.start("quiet", processing_guarantee="exactly_once_v2", quiet_input_timeout_ms=100)
+        wait_for(lambda: instance.metric("processed_records_total") == [1])
+        time.sleep(2)  # The window would close after one second of quiet input.
+        transaction.commit_transaction(TIMEOUT)
+        self.assertEqual(self.values(1, partitions=1), ["2"])
+
+
+class Queries(RecoveryCase):
+    def test_windows_and_sessions_can_be_queried_by_key_and_time_across_partitions(self):
+        self.create("in", partitions=3)
+        # The times are in different segments of the stores.
+        times = 1000, 50_000_000, 60_000_000
+        for number, key in enumerate(["a", "b", "b\0", "bb", "c", "d"]):
+            for time_ms in times:
+                self.send(str(number), key=key, timestamp=time_ms, partition=number % 3)
+        instance = self.start("stores")
+        for store in "windows", "sessions":
+            for first, last in (0, 2**63 - 1), (1000, 50_000_000), (1001, 59_999_999), (2000, 3000):
+                rows = sorted(f"{key}@{time_ms}={number}" for number, key in enumerate(["b", "b\0", "bb", "c"], 1)
+                              for time_ms in times if first <= time_ms <= last)
+                instance.wait_response(f"all-{store} {store} b,c,{first},{last}", " ".join(["ok", *rows]))
+            self.assertEqual(instance.ask(f"all-{store} {store} c,b,0,60000000"), "ok")
+
+    def test_a_restoring_store_reports_events_and_honours_the_maximum_lag(self):
+        self.create("in", "out", partitions=1)
+        self.send("a a")
+        instance = self.start("count", processing_guarantee="exactly_once_v2", test_memory="true", test_events="true")
+        instance.wait_response("get counts a", "ok 2")
+        instance.stop()
+        # The open transaction keeps the restoration five offsets before the end.
+        transaction = self.open_transaction("counts-changelog", 5, key="a", value=struct.pack(">q", 9))
+        instance.start()
+        instance.wait_response("get counts a lag=5", "ok 2")
+        self.assertRegex(instance.ask("get counts a lag=4"), "^error notUpToBound")
+        self.assertRegex(instance.ask("get counts a"), "^error restoring")
+        instance.stop()
+        self.assertIn("event restoreSuspended counts 2 5", instance.lines)
+        instance.start()
+        instance.wait_line("event restoreStarted counts")
+        transaction.abort_transaction(TIMEOUT)
+        instance.wait_line("state running")
+        self.assertEqual([line for line in instance.lines if line.startswith("event")][-2:],
+                         ["event batchRestored counts 2 0", "event restoreCompleted counts 2 0"])
+
+    def test_a_standby_reports_events_and_does_not_serve_a_store_without_a_changelog(self):
+        self.create("in", "out", partitions=1)
+        configure_group(self, "streams.num.standby.replicas=1")
+        instances = [self.start("count", test_events="true", test_unlogged="true") for _ in range(2)]
+        for instance in instances:
+            instance.wait_tasks(1)
+        self.send("a a")
+        update = "event standbyUpdated counts 2 0"
+        standby = wait_for(lambda: [instance for instance in instances if update in instance.lines])[0]
+        self.assertEqual(standby.ask("get counts a lag=0"), "ok 2")
+        self.assertRegex(standby.ask("get unlogged a stale"), "^error notPresent")
+        standby.stop()
+        self.assertIn("event standbyStarted counts 0 -1", standby.lines)
+        self.assertIn("event standbySuspended counts 2 0", standby.lines)
+
+    def test_cancellation_ends_the_wait_for_a_query(self):
+        self.create("in", "out", partitions=1)
+        instance = self.start("count")
+        instance.wait_tasks(2)
+        self.assertEqual(instance.ask("cancel-query counts a"), "error CancellationError()")
