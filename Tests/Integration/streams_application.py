@@ -22,7 +22,7 @@ SETTINGS = {
     "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
     "group.streams.initial.rebalance.delay.ms": 0, "group.streams.assignment.interval.ms": 0,
     "group.streams.heartbeat.interval.ms": 500, "group.streams.min.heartbeat.interval.ms": 500,
-    "group.streams.min.session.timeout.ms": 1000, "auto.create.topics.enable": "false"}
+    "group.streams.min.session.timeout.ms": 1000, "auto.create.topics.enable": "false", "log.retention.ms": -1}
 SINGLE_NODE = {**SETTINGS, "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1}
 
 

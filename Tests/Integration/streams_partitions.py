@@ -3,6 +3,7 @@
 import collections
 import random
 import subprocess
+import time
 
 from confluent_kafka import Producer
 
@@ -10,6 +11,8 @@ from streams_application import TIMEOUT, ApplicationCase, wait_for
 from swift_client import program
 
 CUSTOMERS = [f"c{number}" for number in range(8)]
+# The first timestamp is recent, because window changelogs have a retention period.
+START_MS = (int(time.time()) - 60) * 1000
 
 
 def generate(generator, count):
@@ -21,7 +24,7 @@ def generate(generator, count):
                       "customers": (customer, generator.choice(["north", "south", "east"]))
                       }.get(topic, (f"e{generator.getrandbits(32)}", customer))
         is_deletion = topic in ("orders", "customers") and generator.random() < 0.2
-        records.append((topic, generator.randrange(1, 6000), key, None if is_deletion else value))
+        records.append((topic, START_MS + generator.randrange(1, 6000), key, None if is_deletion else value))
     return records
 
 
@@ -31,13 +34,14 @@ class PartitionScenarios(ApplicationCase):
     def expected_rows(self, records):
         lines = [f"{self.name}-{topic} {time_ms} {key} {value or ''}\n" for topic, time_ms, key, value in records]
         done = subprocess.run(
-            [program("StreamsScenarios"), "partitioned", f"application.id={self.name}", "test.driver=true"],
+            [program("StreamsScenarios"), "partitioned", f"application.id={self.name}", "test.driver=true",
+             f"test.start={START_MS}"],
             input="".join(lines), capture_output=True, text=True, timeout=TIMEOUT)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return dict(line.split() for line in done.stdout.splitlines())
 
     def rows(self):
-        latest = {record.key().decode(): record.value() for record in self.read(0)}
+        latest = {record.key().decode(): record.value() for record in self.read(1)}
         return {key: value.decode() for key, value in latest.items() if value is not None}
 
     def test_joins_windows_and_regrouping_match_the_test_driver(self):
@@ -55,10 +59,12 @@ class PartitionScenarios(ApplicationCase):
             self.send()
             records += added
             instance = self.start("partitioned", processing_guarantee="exactly_once_v2", num_stream_threads=2,
-                                  statestore_cache_max_bytes=cache_bytes, transaction_timeout_ms=60_000)
+                                  statestore_cache_max_bytes=cache_bytes, transaction_timeout_ms=60_000,
+                                  test_start=START_MS)
             expected = self.expected_rows(records)
             self.assertEqual(len({key.split("/")[0] for key in expected}), 9)
-            wait_for(lambda: instance.process.poll() is not None or self.rows() == expected,
+            instance.wait_line("state running")
+            wait_for(lambda: self.rows() == expected,
                      lambda: f"{sorted(self.rows().items() ^ expected.items())}\n{instance.output}")
             instance.stop()
 

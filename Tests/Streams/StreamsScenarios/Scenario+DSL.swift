@@ -62,9 +62,11 @@ extension Scenario {
             (String(key.window.start), count)
         }
         .reduce(add: { $0 + $1 }, subtract: { $0 - $1 })
+        let start = Int64(properties["test.start"] ?? "") ?? 0
         let firstWindows = orders.join(
             foreign: windows,
-            on: { _, customer in Windowed(customer, window: Window(start: 0, end: 2000)) }
+            on: { _, customer in Windowed(customer, window: Window(start: start, end: start + 2000))
+            }
         ) { _, _, count in count }
         let pairs = clicks.join(stream: byCustomer("other"), window: .within(second, grace: day)) {
             _, a, b in
