@@ -85,8 +85,8 @@ struct InternalTopicPartitionCounter {
         }
     }
 
-    /// Derives the counts of the topics in and after cycles, which have no topological order. Every foreign-key join has
-    /// a cycle. As in Kafka, a topic gets the largest count that is known among the inputs of its first writer.
+    /// Derives the counts of the topics in and after cycles, which have no topological order. Every foreign-key join
+    /// has a cycle. As in Kafka, a topic gets the largest count that is known among the inputs of its first writer.
     private mutating func deriveCountsInCycles(
         readers: [Identifier: [Int]], largestSoFar: [Identifier: Int32]
     ) {
