@@ -10,7 +10,7 @@ package import ToolKit
 package enum ClientMetricsCommand: Tool {
     package static let name = "client-metrics"
     package static let summary =
-        "Manage client metrics subscriptions. No metrics are collected yet."
+        "Manage client metrics subscriptions."
     package static let flags = [
         Flag.bootstrapServer, Flag.commandConfig,
         Flag("alter", "Create or change a subscription."),

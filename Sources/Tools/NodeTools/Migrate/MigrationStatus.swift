@@ -6,7 +6,7 @@ internal import ToolKit
 
 /// The result of `martlet migrate status`: each node's implementation, and whether the node can be stopped.
 struct MigrationStatus: Sendable {
-    /// The answer to whether nodes can be stopped. The raw value is the tool's exit code.
+    /// Whether nodes can be stopped. The raw value is the tool's exit code.
     enum Verdict: Int32, Sendable {
         case safe = 0
         case notNow = 2
@@ -94,7 +94,8 @@ struct MigrationStatus: Sendable {
             lines.append("The implementation of node \(node.id.rawValue) is unknown: \(reason).")
         }
         let migrated = nodes.count { $0.implementation == .martlet }
-        lines.append("Martlet runs on \(migrated) of \(nodes.count) nodes.")
+        let bound = nodes.contains { $0.implementation.name == "unknown" } ? "at least " : ""
+        lines.append("Martlet runs on \(bound)\(migrated) of \(nodes.count) nodes.")
         let subject = id.map { "node \($0.rawValue)" }
         let conclusion =
             switch verdict(for: id) {

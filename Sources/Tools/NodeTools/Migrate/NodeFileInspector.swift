@@ -37,6 +37,7 @@ struct NodeFileInspector: Sendable {
         let inspector = NodeInspector(host: host, path: path)
         let directories = inspector.checkDirectories(of: node)
         findings += directories.findings + inspector.checkCertificates(of: node)
+        findings += node.directories.compactMap(writePermission)
         if let clusterID, let found = directories.clusterID, found != clusterID {
             findings.append(
                 HealthFinding(
@@ -83,6 +84,21 @@ struct NodeFileInspector: Sendable {
                     evidence: "\(error)",
                     remedy: "run the check as the user that owns the directory")
             ]
+        }
+    }
+
+    /// Opens the directory's `meta.properties` for writing, and closes it unchanged.
+    private func writePermission(for directory: String) -> HealthFinding? {
+        let path = "\(directory)/\(MetaProperties.fileName)"
+        guard host.fileSystem.exists(path) else { return nil }
+        do {
+            try host.fileSystem.open(path, .readWrite).close()
+            return nil
+        } catch {
+            return HealthFinding(
+                .error, "directory", "This user cannot write to \(directory).",
+                evidence: error.description,
+                remedy: "run the check, and later Martlet, as the user that runs Kafka")
         }
     }
 }

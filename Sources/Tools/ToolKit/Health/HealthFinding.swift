@@ -97,7 +97,10 @@ package struct DoctorReport: Sendable {
 
     /// The report as human-readable text.
     package var lines: [String] {
-        let seen = examined.map { "\($0.count) \($0.name)" }.joined(separator: ", ")
+        let seen = examined.map { name, count in
+            let singular = name.hasSuffix("ies") ? name.dropLast(3) + "y" : name.dropLast()
+            return "\(count) \(count == 1 ? String(singular) : name)"
+        }.joined(separator: ", ")
         let counts = HealthFinding.Severity.allCases.reversed().map { severity in
             "\(count(severity)) \(severity.rawValue)\(count(severity) == 1 ? "" : "s")"
         }
