@@ -292,7 +292,7 @@ class Clients(unittest.TestCase):
         versions = connection.versions()
         for request in request_specs(topic):
             served = versions[request.request.API_KEY]
-            for version in served:
+            for version in (known for known in served if known <= request.request.max_version):
                 with self.subTest(request=request.request.__name__, version=version):
                     response = connection.call(request, version)
                     self.assertTrue(request.is_successful(response, version), response)

@@ -86,12 +86,16 @@ class Java(Programs, unittest.TestCase):
 
     def test_advertised_api_versions_match_the_java_client(self):
         known = {line.split(" ", 4)[0]: line.split(" ", 4)[1:] for line in oracle("apis")}
+        # The client is from Kafka 4.3, and Kafka 4.4 added one version to each of these APIs.
+        extended_in_kafka_4_4 = {
+            "ApiVersions", "DeleteGroups", "StreamsGroupDescribe", "StreamsGroupHeartbeat", "TxnOffsetCommit"}
         output = run("broker-api-versions", "--bootstrap-server", self.cluster.bootstrap).stdout
         for name, key, first, last in set(re.findall(r"(\w+)\((\d+)\): (\d+) to (\d+)", output)):
             with self.subTest(api=name):
                 # Kafka also advertises Produce from version 0, for old librdkafka releases.
                 lowest = "0" if name == "Produce" else known[key][1]
-                self.assertEqual([name, first, last], [known[key][0], lowest, known[key][2]])
+                highest = int(known[key][2]) + (name in extended_in_kafka_4_4)
+                self.assertEqual([name, first, int(last)], [known[key][0], lowest, highest])
                 self.assertIn("BROKER", known[key][3])
 
 

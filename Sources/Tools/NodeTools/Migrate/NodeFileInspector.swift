@@ -7,7 +7,7 @@ internal import TextFormats
 internal import ToolKit
 
 /// The part of `martlet migrate check` that reads a node's `server.properties`, key stores and log directories. It
-/// opens every file read-only and takes no lock, so Kafka may be running on the directories.
+/// changes no file and takes no lock, so Kafka may be running on the directories.
 struct NodeFileInspector: Sendable {
     let host: ToolContext
     let path: String

@@ -191,8 +191,8 @@ public class Administration {
         Main.expect(quorum.voters().size() == 3, quorum);
         refused(ApiException.class, () -> admin.removeRaftVoter(9, Uuid.randomUuid()).all().get());
         refused(BrokerIdNotRegisteredException.class, () -> admin.unregisterBroker(9).all().get());
-        var features = admin.describeFeatures().featureMetadata().get().finalizedFeatures();
-        short level = features.get("metadata.version").maxVersionLevel();
+        var features = admin.describeFeatures().featureMetadata().get().supportedFeatures();
+        short level = features.get("metadata.version").maxVersion();
         refused(InvalidUpdateVersionException.class, () -> admin.updateFeatures(Map.of("metadata.version",
             new FeatureUpdate((short) (level + 1), FeatureUpdate.UpgradeType.UPGRADE))).all().get());
     }
