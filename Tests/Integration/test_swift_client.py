@@ -24,7 +24,7 @@ class PublicAPI(Scenarios, unittest.TestCase):
     def test_waits_for_an_unreachable_cluster_end_by_cancellation_or_timeout(self):
         run_scenario("unreachable", self.cluster)
 
-    def test_the_library_leaves_signals_threads_and_descriptors_unchanged(self):
+    def test_the_library_leaves_signals_threads_and_sockets_unchanged(self):
         run_scenario("hostProcess", self.cluster)
 
 

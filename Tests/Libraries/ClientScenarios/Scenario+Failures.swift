@@ -165,7 +165,7 @@ extension Scenario {
     /// The clients change no signal handler, and leave no thread or file descriptor behind.
     func hostProcess() async throws {
         let before = try Self.signalDispositions()
-        let descriptors = Self.entries(of: "/proc/self/fd").count
+        let sockets = Self.socketCount()
         try await roundTrip()
         try expect(try Self.signalDispositions(), before)
         await waitUntil {
@@ -173,7 +173,16 @@ extension Scenario {
                 !Self.lines(of: "/proc/self/task/\($0)/comm").contains { $0.hasPrefix("kafka-") }
             }
         }
-        await waitUntil { Self.entries(of: "/proc/self/fd").count <= descriptors }
+        await waitUntil { Self.socketCount() <= sockets }
+    }
+
+    /// Counts only sockets, because Swift's runtime opens other descriptors of its own at unpredictable times.
+    private static func socketCount() -> Int {
+        entries(of: "/proc/self/fd").count { descriptor in
+            var status = stat()
+            return unsafe fstat(Int32(descriptor), &status) == 0
+                && status.st_mode & S_IFMT == S_IFSOCK
+        }
     }
 
     /// Returns the masks of the ignored and the handled signals, without the real-time signals that libc reserves.
