@@ -49,7 +49,7 @@ PARTS = {
     "start": (lifecycle.start, 1, 0.5), "idle": (lifecycle.idle, 3, 6), "partitions": (lifecycle.partitions, 1, 10),
     "failover": (lifecycle.failover, 5, 20), "curves": (curves, 30, 5), "scale": (scale, 60, 10),
     "client": (client_bench.measure, 5, 20), "groups": (groups, 100, 0), "counts": (requests, 25, 0),
-    "streams": (streams.compare, 120, 45), "streams-recovery": (streams.recover, 40, 2)}
+    "streams": (streams.compare, 210, 45), "streams-recovery": (streams.recover, 40, 2)}
 QUICK = ("loads", "start", "idle")
 WORKLOAD_SECONDS = (3, 4)
 # A page-cache fetch run is invalid if more than this fraction came from disk. It is tried at most ATTEMPTS times.

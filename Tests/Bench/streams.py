@@ -24,7 +24,7 @@ from streams_application import SINGLE_NODE, Instance  # noqa: E402
 from usage import cpu, reset_peak, status  # noqa: E402
 
 PARTITIONS = 4
-WARM_UP_ROUNDS = 2
+WARM_UP_ROUNDS = 4
 TIMEOUT = 900
 KEYS = 10_000
 VALUES = "a" * 100, "b" * 100

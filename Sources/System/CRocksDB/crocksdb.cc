@@ -3,6 +3,7 @@
 #include <rocksdb/cache.h>
 #include <rocksdb/db.h>
 #include <rocksdb/filter_policy.h>
+#include <rocksdb/perf_level.h>
 #include <rocksdb/statistics.h>
 #include <rocksdb/table.h>
 #include <rocksdb/write_batch.h>
@@ -203,6 +204,8 @@ void crocks_pool_statistics(crocks_pool *pool, crocks_statistic_visitor visit, v
 }
 
 crocks_status crocks_open(crocks_pool *pool, const char *path, crocks_db **db) {
+    /* The per-thread counters are not reported, and would be updated for every key comparison. */
+    rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);
     rocksdb::DB *opened = nullptr;
     Status status = rocksdb::DB::Open(pool->options, path, &opened);
     if (!status.ok()) return convert(status);

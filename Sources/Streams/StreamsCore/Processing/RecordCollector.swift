@@ -59,5 +59,5 @@ package struct OutputOrigin: Sendable {
 /// The destination of the records that a task produces. It must keep their order within each partition.
 package protocol RecordCollector: AnyObject {
     /// Accepts a record without blocking. An error stops the task.
-    func send(_ record: OutputRecord) throws
+    func send(_ record: consuming OutputRecord) throws
 }

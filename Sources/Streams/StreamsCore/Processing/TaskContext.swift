@@ -72,6 +72,16 @@ final class TaskContext: ChangelogWriter {
             topic: topic, partition: stores.record.partition, offset: stores.record.offset)
     }
 
+    /// Makes an input record the current one.
+    func enter(topic: String, offset: Int64, timestamp: Int64) {
+        // Comparing identical strings is cheaper than retaining and releasing them.
+        if stores.record.topic != topic { stores.record.topic = topic }
+        stores.record.partition = id.partition
+        stores.record.offset = offset
+        stores.record.timestamp = timestamp
+        if !stores.record.headers.isEmpty { stores.record.headers = [] }
+    }
+
     /// Releases the callbacks, which refer to the processors.
     func removeCallbacks() {
         streamTimePunctuations.removeAll()
@@ -83,13 +93,15 @@ final class TaskContext: ChangelogWriter {
 
     // MARK: Output
 
-    func send(_ record: OutputRecord) throws(StreamsError) {
+    func send(_ record: consuming OutputRecord) throws(StreamsError) {
         counters.producedRecords += 1
         counters.producedBytes += (record.key?.count ?? 0) + (record.value?.count ?? 0)
+        guard let collector else { return }
+        let processor = record.origin.processor
         do {
-            try collector?.send(record)
+            try collector.send(record)
         } catch {
-            throw failure(.production, error, in: record.origin.processor)
+            throw failure(.production, error, in: processor)
         }
     }
 

@@ -1,5 +1,3 @@
-internal import StreamsState
-
 /// The fetched records of one input partition (Kafka's `RecordQueue`).
 final class RecordQueue {
     let topic: String
@@ -50,9 +48,7 @@ final class RecordQueue {
     func loadHead(task: TaskContext) throws(StreamsError) {
         while headTimestamp == nil, count > 0 {
             let record = records[start]
-            task.stores.record = RecordContext(
-                topic: topic, partition: task.id.partition, offset: record.offset,
-                timestamp: record.timestamp)
+            task.enter(topic: topic, offset: record.offset, timestamp: record.timestamp)
             headTimestamp = try reader.load(record, partitionTime)
             if headTimestamp == nil { removeHead() }
         }

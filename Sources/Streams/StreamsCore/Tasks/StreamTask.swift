@@ -164,11 +164,9 @@ package final class StreamTask {
             context.counters.maxLateness, context.streamTime - timestamp)
         context.counters.processedRecords += 1
         context.counters.consumedBytes += record.byteCount
-        context.stores.record = RecordContext(
-            topic: queue.topic, partition: id.partition, offset: record.offset,
-            timestamp: timestamp,
-            headers: record.headers)
-        context.input = record
+        context.enter(topic: queue.topic, offset: record.offset, timestamp: timestamp)
+        if !record.headers.isEmpty { context.stores.record.headers = record.headers }
+        context.input = consume record
         try queue.reader.forward()
         context.input = nil
         queue.removeHead()

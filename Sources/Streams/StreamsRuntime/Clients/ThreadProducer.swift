@@ -11,9 +11,15 @@ internal import StreamsCore
 /// `send` never blocks. A record that cannot be buffered yet waits in `backlog`, and the thread stops processing until
 /// the backlog is empty. Callbacks only store results and call `wake`.
 final class ThreadProducer {
-    struct Output {
+    /// A record and its task. It is a class because a copy of the record would retain seven references.
+    final class Output {
         let task: StreamTaskID
         var record: OutputRecord
+
+        init(task: StreamTaskID, record: consuming OutputRecord) {
+            self.task = task
+            self.record = record
+        }
     }
 
     /// The maximum number of unacknowledged records. `buffer.memory` alone would admit millions of small ones.
@@ -150,6 +156,10 @@ final class ThreadProducer {
             reject(output, because: error)
             return true
         }
+        if output.record.origin.purpose == .changelog {
+            // No error handler receives a changelog record, so its bytes can be released now.
+            (output.record.key, output.record.value) = (nil, nil)
+        }
         if freeTokens.popLast() == nil { inFlight.append(output) } else { inFlight[token] = output }
         return true
     }
@@ -161,7 +171,7 @@ final class ThreadProducer {
             let end = base.rawValue &+ Int64(report.tokens.count)
             endOffsets[report.partition] = max(endOffsets[report.partition] ?? 0, end)
         }
-        for token in report.tokens.map(Int.init) {
+        for token in report.tokens.lazy.map(Int.init) {
             if case .failed(let error) = report.outcome, let output = inFlight[token] {
                 reject(output, because: error)
             }
@@ -244,15 +254,21 @@ final class TaskCollector: RecordCollector {
         self.producer = producer
     }
 
-    func send(_ record: OutputRecord) { producer.send(.init(task: task, record: record)) }
+    func send(_ record: consuming OutputRecord) { producer.send(.init(task: task, record: record)) }
 }
 
 extension ProducerRecord {
     fileprivate init(_ record: OutputRecord, partition: Int32?) {
+        // The key and the value share one allocation.
+        let (keySize, valueSize) = (record.key?.count, record.value?.count)
+        var writer = ByteWriter(capacity: (keySize ?? 0) + (valueSize ?? 0))
+        if let key = record.key { writer.bytes(key) }
+        if let value = record.value { writer.bytes(value) }
+        let bytes = writer.finish()
         self.init(
             topic: Identifier(record.topic), partition: partition,
-            key: record.key.map { SharedBytes($0) },
-            value: record.value.map { SharedBytes($0) },
+            key: keySize.map { bytes[0..<$0] },
+            value: valueSize.map { bytes.suffix(from: bytes.count - $0) },
             headers: record.headers.map { .init($0.key, value: $0.value.map { SharedBytes($0) }) },
             timestamp: Timestamp(record.timestamp))
     }

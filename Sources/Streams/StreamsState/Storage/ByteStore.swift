@@ -294,7 +294,7 @@ package final class ByteStore {
     }
 
     func didCommit() {
-        keyspace.discardUncommittedWrites()
+        keyspace.didCommit(keepsWrites: cache != nil && kind == .keyValue)
         committedMetadata = metadata
     }
 

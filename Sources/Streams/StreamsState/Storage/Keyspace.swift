@@ -9,7 +9,9 @@ final class Keyspace {
     let identifier: Int
     private let name: String
     /// The uncommitted writes. Nil is a deletion.
-    private let pending = OrderedByteMap<StoredValue?>()
+    private var pending = OrderedByteMap<StoredValue?>()
+    /// The writes of the last commit, if `didCommit` kept them. They save backend reads for frequent keys.
+    private var lastCommitted: OrderedByteMap<StoredValue?>?
     private(set) var uncommittedBytes = 0
 
     /// The estimated memory of an entry beyond its bytes: the slots in a node and two array headers.
@@ -23,7 +25,9 @@ final class Keyspace {
 
     func value(for key: [UInt8], in layers: Layers = .all) throws(StateStoreError) -> StoredValue? {
         if layers != .committed, let write = pending.value(for: key) { return write }
-        guard layers != .uncommitted, let encoded = try backend.value(for: key, in: identifier)
+        if layers == .uncommitted { return nil }
+        if let write = lastCommitted?.value(for: key) { return write }
+        guard let encoded = try backend.value(for: key, in: identifier)
         else { return nil }
         return try decode(encoded)
     }
@@ -76,6 +80,13 @@ final class Keyspace {
                 batch.append(.delete(keyspace: identifier, key: key))
             }
         }
+    }
+
+    /// Ends a commit. `keepsWrites` must be false if entries can leave the backend without a write, by expiring.
+    func didCommit(keepsWrites: Bool) {
+        lastCommitted = nil
+        if keepsWrites, !pending.isEmpty { (lastCommitted, pending) = (pending, OrderedByteMap()) }
+        discardUncommittedWrites()
     }
 
     func discardUncommittedWrites() {

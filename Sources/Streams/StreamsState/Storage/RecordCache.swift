@@ -1,7 +1,7 @@
 /// The writes to one store that have not yet reached its changelog or its downstream processors.
 ///
-/// Unlike Kafka's `NamedCache`, it holds no clean entries. The uncommitted writes and the backend's own cache serve
-/// those reads.
+/// Unlike Kafka's `NamedCache`, it holds no clean entries. The uncommitted writes, the writes of the last commit and
+/// the backend's own cache serve those reads.
 final class RecordCache {
     final class Entry {
         var value: StoredValue?
