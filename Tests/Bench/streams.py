@@ -33,7 +33,9 @@ SETTINGS = {
     "group.protocol": "streams", "processing.guarantee": "at_least_once", "num.stream.threads": 1,
     "commit.interval.ms": 1000, "statestore.cache.max.bytes": 10 << 20, "producer.linger.ms": 100,
     "producer.batch.size": 64 << 10, "consumer.fetch.max.bytes": 8 << 20, "consumer.fetch.max.wait.ms": 100,
-    "max.poll.interval.ms": TIMEOUT * 1000}
+    "max.poll.interval.ms": TIMEOUT * 1000,
+    # A resumed process has outdated lags. Without idling, it can read one side of the join first and miss matches.
+    "max.task.idle.ms": 3000}
 # Lines of ten words from a vocabulary of 10,000 with a Zipf distribution.
 WORDS = random.Random(1).choices([f"word{n}" for n in range(KEYS)], [1 / (n + 1) for n in range(KEYS)], k=100_000)
 LINES = [" ".join(WORDS[start:start + 10]) for start in range(0, len(WORDS), 10)]
