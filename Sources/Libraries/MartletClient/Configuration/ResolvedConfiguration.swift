@@ -2,15 +2,15 @@ public import Client
 internal import ClientSetup
 internal import Model
 internal import SASL
-package import TextFormats
+public import TextFormats
 
 /// A validated `KafkaConfiguration`. Typed fields become properties first, so both forms share the tools' parsers.
 @usableFromInline
 package struct ResolvedConfiguration: Sendable {
-    package let properties: Properties
+    // The attributes permit the public imports, which specialization needs (decision 0112).
+    @usableFromInline package let properties: Properties
     let shutdownTimeout: Duration
     let onWarning: @Sendable (String) -> Void
-    // The attribute permits the public import, which specialization needs (decision 0112).
     @usableFromInline package private(set) var client: ClientConfiguration
     package private(set) var warnings: [String] = []
 

@@ -2,6 +2,7 @@ internal import Serialization
 
 /// The untyped part of one store in one task. A write passes through the record cache, then goes to the uncommitted
 /// writes and the changelog.
+@usableFromInline
 package final class ByteStore {
     /// A write that has left the cache. `key` is the local key.
     struct Update {
