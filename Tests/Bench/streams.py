@@ -35,7 +35,7 @@ SETTINGS = {
     "producer.batch.size": 64 << 10, "consumer.fetch.max.bytes": 8 << 20, "consumer.fetch.max.wait.ms": 100,
     "max.poll.interval.ms": TIMEOUT * 1000,
     # A resumed process has outdated lags. Without idling, it can read one side of the join first and miss matches.
-    "max.task.idle.ms": 3000}
+    "max.task.idle.ms": TIMEOUT * 1000}
 # Lines of ten words from a vocabulary of 10,000 with a Zipf distribution.
 WORDS = random.Random(1).choices([f"word{n}" for n in range(KEYS)], [1 / (n + 1) for n in range(KEYS)], k=100_000)
 LINES = [" ".join(WORDS[start:start + 10]) for start in range(0, len(WORDS), 10)]
@@ -106,7 +106,8 @@ class Application:
         # A repartition topic is complete only after the inputs are committed.
         for topic in inputs + [t for t in topics if t.startswith(self.name) and t.endswith("-repartition")]:
             partitions = [TopicPartition(topic, number) for number in range(PARTITIONS)]
-            ends = [self.end_offset(partition) for partition in partitions]
+            # The last record of each partition of a join waits for the other input, and so for the next round.
+            ends = [self.end_offset(partition) - topic.endswith("-other") for partition in partitions]
             self.wait(f"commit {topic}", lambda: ends == [
                 max(partition.offset, 0) for partition in self.client.committed(partitions, TIMEOUT)])
 
@@ -162,7 +163,8 @@ def measure_workload(workload, commands, runs, scale):
                     figures[side][1].append(megabytes)
         for side, application in applications.items():
             results = application.result_count()
-            if results == 0 or workload.halves_input and results != total // 2:
+            waiting = PARTITIONS if workload.name == "join" else 0
+            if results == 0 or workload.halves_input and results != total // 2 - waiting:
                 raise AssertionError(f"{side} wrote {results} results for {total} records of {workload.name}.")
     return figures
 
