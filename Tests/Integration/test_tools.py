@@ -640,7 +640,7 @@ class Installed(unittest.TestCase):
     def test_bash_completion_completes_tools_options_and_files(self):
         self.assertEqual(self.completed("martlet", "consumer-g"), ["consumer-groups"])
         self.assertEqual(self.completed("martlet", "topics", "--unav"), ["--unavailable-partitions"])
-        self.assertEqual(self.completed("/x/kafka-cluster.sh", "unreg"), ["unregister"])
+        self.assertEqual(self.completed("/x/kafka-cluster.sh", "unreg"), ["unregister", "unregister-controller"])
         self.assertEqual(self.completed("martlet", "dump-log", "--files", "bi"), ["bin"])
 
     def test_every_tool_has_a_manual_page(self):

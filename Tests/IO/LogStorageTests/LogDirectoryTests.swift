@@ -94,7 +94,7 @@ struct LogDirectoryTests {
     }
 
     @Test func `a corrupt checkpoint file is reported and treated as empty`() throws {
-        for damage in ["", "1\n0\n", "0\nx\n", "0\n2\na 0 1\n", "0\n1\na 0\n", "0\n1\na 0 -5\n"] {
+        for damage in ["\n", "1\n0\n", "0\nx\n", "0\n2\na 0 1\n", "0\n1\na 0\n", "0\n1\na 0 -5\n"] {
             let system = try makeSystem()
             system.write(Array(damage.utf8), to: "/data/recovery-point-offset-checkpoint")
             system.write([0xff, 0xfe], to: "/data/log-start-offset-checkpoint")
