@@ -531,6 +531,7 @@ CLUSTER_TOOLS = {
     "verify": [],
     "doctor": [],
     "status": [],
+    "migrate": ["status"],
 }
 # The tools that need no cluster connection, and the commands that start a server.
 OFFLINE_TOOLS = {
@@ -573,6 +574,7 @@ WRONG = {
     "verify": ["--topic", "t", "--topics-include", "u"],
     "doctor": ["--config", "f"],
     "status": ["--watch", "0"],
+    "migrate": ["check", "--wait"],
     "dump-log": [],
     "metadata-shell": ["ls"],
     "server-start": [],

@@ -117,6 +117,10 @@ package enum MigrateCommand: Tool {
         }
         let seconds = try arguments.number("wait", in: 1...604_800) ?? defaultWaitSeconds
         let observer = try observer(arguments, host)
+        if !arguments.has("wait") {
+            let client = try host.clientConfiguration(arguments)
+            try await host.diagnosticAdmin(client, arguments).close()
+        }
         let start = SystemClock.monotonic()
         let deadline = start + .seconds(arguments.has("wait") ? seconds : 0)
         var progress = (reasons: [String](), printed: start)
