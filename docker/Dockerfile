@@ -10,8 +10,9 @@ WORKDIR /src
 # The pattern matches docker/.binary only while `make docker-image` provides a compiled binary there.
 COPY Makefile Package.swift docker/.binar[y] ./
 COPY Sources Sources
-# The package manager requires the directories of the test targets, but does not compile them.
+# The package manager requires the directories of the test and example targets, but does not compile them.
 COPY Tests Tests
+COPY docs/examples/streams docs/examples/streams
 RUN if [ ! -x martlet ]; then \
       apt-get update && apt-get install -y --no-install-recommends make \
       && make build 'PACKAGES=$(LIBRARIES)' \
