@@ -76,7 +76,8 @@ class Mutant:
 def copy_tree():
     """Updates the copy of the source tree. Unchanged files are not touched, so that they are not recompiled."""
     listed = subprocess.run(
-        ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "Package.swift", "Sources", "Tests"],
+        ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard",
+         "Package.swift", "Sources", "Tests", "docs/examples/streams"],
         cwd=TOP, capture_output=True, check=True,
     ).stdout.decode().split("\0")
     wanted = {name for name in listed if name and (TOP / name).is_file()}
