@@ -81,6 +81,7 @@ class Enabled(unittest.TestCase):
         self.assertEqual(producer.returncode, 0)
         series = [line.rsplit(" ", 1)[0] for line in self.cluster.nodes[1].metrics().splitlines() if line[0] != "#"]
         self.assertEqual(len(series), len(set(series)))
+        self.assertIn("martlet_client_telemetry_dropped_points_total", series)
 
     def test_invalid_and_early_pushes_are_rejected(self):
         for payload, codec, expected in [

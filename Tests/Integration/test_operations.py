@@ -12,6 +12,11 @@ from pages import BASE, Page, on_our_ports, play
 
 # The timeout in seconds for one block. Some blocks wait for the ISR to recover or for replicas to be copied.
 LIMIT = 180
+# A broker exports these metrics only when it uses dead-letter topics or client telemetry. The conformance tests
+# test_dead_letters and test_client_telemetry check them.
+FEATURE_METRICS = {
+    "martlet_share_dead_letters_dropped_total", "martlet_client_telemetry_dropped_points_total",
+    "kafka_client_producer_record_send_total"}
 
 
 def masked(line):
@@ -74,7 +79,8 @@ class Operations(Page):
         with open(os.path.join(ROOT, "docs", "operations", "README.md")) as file:
             named = set(re.findall(r"`((?:kafka|martlet|process)_\w+)`", file.read()))
         self.assertGreater(len(named), 8)
-        for name in named:
+        self.assertLessEqual(FEATURE_METRICS, named)
+        for name in named - FEATURE_METRICS:
             self.assertRegex(metrics, rf"(?m)^{name}\b")
         # The metric must report the process start, not the time of the first scrape.
         began = re.search(r"(?m)^process_start_time_seconds (\S+)", metrics)

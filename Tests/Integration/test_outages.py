@@ -86,6 +86,10 @@ class Outages(unittest.TestCase):
             name: RunningTool(self, name, *[offsets if word == "OFFSETS" else word for word in words],
                               *self.server, "--command-config", os.devnull)
             for name, words in CLUSTER_TOOLS.items()}
+        # `migrate status` does not run the health check. It lists the unreadable quorum as a reason not to stop a node.
+        migrate = tools.pop("migrate")
+        migrate.wait_for("The state of the controller quorum could not be read", "stdout")
+        self.assertEqual(migrate.process.wait(LIMIT), 2, migrate.stdout)
         for name, tool in tools.items():
             with self.subTest(tool=name):
                 is_report = name in ("doctor", "status")
