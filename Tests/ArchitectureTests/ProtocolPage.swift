@@ -34,12 +34,11 @@ enum ProtocolPage {
         }
         let served = Set(APITable.supported.entries.map(\.key))
         let others = ApiKey.all.map(\.key).filter { !served.contains($0) }.sorted()
-        lines += [
-            "",
-            "Not supported yet: "
-                + others.map { "\($0) (\($0.rawValue))" }.joined(separator: ", ") + ".",
-            "", "## Errors", "", "| code | name | client action |", "|---|---|---|",
-        ]
+        if !others.isEmpty {
+            let names = others.map { "\($0) (\($0.rawValue))" }.joined(separator: ", ")
+            lines += ["", "Not supported yet: \(names)."]
+        }
+        lines += ["", "## Errors", "", "| code | name | client action |", "|---|---|---|"]
         for (code, entry) in ErrorCode.table.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
             lines.append(
                 "| \(code.rawValue) | `\(entry.name)` | \(advice(code, entry.retryPolicy)) |")

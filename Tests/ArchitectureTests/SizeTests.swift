@@ -8,7 +8,9 @@ struct SizeTests {
     private static let columnsMax = 120
 
     /// Files that are exempt from the length limit because they are lookup tables. Each states that in its header.
-    private static let tables: Set<String> = ["Package.swift", "Sources/Core/Model/ErrorCode.swift"]
+    private static let tables: Set<String> = [
+        "Package.swift", "Sources/Core/Model/ErrorCode.swift",
+    ]
 
     @Test func `no Swift file exceeds 500 lines`() {
         for file in tree.swift where !Self.tables.contains(file.path) {

@@ -30,13 +30,15 @@ struct TransactionFailureTests {
     /// Each node's request memory fills up with produce requests that wait for coordinators on other nodes.
     @Test func `transactions keep committing with a very small request memory pool`() {
         let memory = ["socket.request.max.bytes=2000", "queued.max.request.bytes=2000"]
-        let (cluster, history, _) = begin(254, 100, settings: memory)
+        let (cluster, history, producers) = begin(254, 100, settings: memory)
+        defer { extendLifetime(producers) }
         #expect(cluster.time.advance(atMost: .seconds(5)) { history.commitCount > 100 })
         cluster.expectNoViolation()
     }
 
     @Test func `transactions keep committing while all controllers are down`() {
-        let (cluster, history, _) = begin(255, 6, .separate(controllers: 1, brokers: 3))
+        let (cluster, history, producers) = begin(255, 6, .separate(controllers: 1, brokers: 3))
+        defer { extendLifetime(producers) }
         #expect(cluster.time.advance(atMost: .seconds(10)) { history.commitCount > 30 })
         cluster[1].kill()
         cluster.time.advance(.seconds(2))
