@@ -151,7 +151,7 @@ class TransactionalOffsets(GroupCase):
         connection = self.connect(1)
         versions = connection.versions()
         commits, markers = versions[28], versions[27]
-        self.assertEqual([commits.start, commits.stop], [0, 6])
+        self.assertEqual([commits.start, commits.stop], [0, 7])
         self.assertEqual([markers.start, markers.stop], [1, 3])
         # Skip v5 and later, where the group coordinator adds the partition at the transaction coordinator.
         ours = [v for v in commits if v <= min(4, producing.TxnOffsetCommitRequest.max_version)]

@@ -17,9 +17,11 @@ RESIDENT_MB_MAX = 600
 # Generous, so that a debug build on a busy machine is not reported as hung.
 HANG_SECONDS = 60
 CRASH = re.compile(r"Fatal error|Program crashed|\*\*\* Signal")
-# The server logs these events only if it has a bug or has stored something that it cannot read.
+# The server logs these events only if it has a bug or has stored something that it cannot read. The exception is a
+# share partition leader that is fenced, because the fuzzer has written share state with a higher leader epoch.
 FAULT_EVENTS = re.compile(
-    r"\b(responseEncodingFailed|recordValidationFailed|(?:group|transaction|shareState)LoadFailed|logCompactionFailed)\b.*"
+    r"\b(responseEncodingFailed|recordValidationFailed|(?:group|transaction|shareState)LoadFailed|logCompactionFailed)\b"
+    r"(?!.*\bcause=FENCED_LEADER_EPOCH).*"
 )
 # Short intervals let timers, retention, compaction and snapshots act on fuzzed state within a round.
 SETTINGS = {
