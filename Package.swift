@@ -217,6 +217,10 @@ let streams: [Target] = [
         uses: ["Model", "Serialization", "StreamsState", "StreamsCore"]),
 ]
 
+let connect: [Target] = [
+    module("ConnectAPI", in: "Connect", uses: ["TextFormats"], optimize: .speed)
+]
+
 let server: [Target] = [
     module(
         "ServerCore", in: "Server",
@@ -528,8 +532,8 @@ let executables: [Target] = [
 ]
 
 let targets = [
-    system, generators, core, formats, stateMachines, io, client, libraries, streams, server, tools,
-    simulation,
+    system, generators, core, formats, stateMachines, io, client, libraries, streams, connect, server,
+    tools, simulation,
     executables, unitTests, projectTests,
 ]
 

@@ -9,6 +9,7 @@ enum Layer: String, Sendable {
     case client = "Client"
     case libraries = "Libraries"
     case streams = "Streams"
+    case connect = "Connect"
     case server = "Server"
     case tools = "Tools"
     case simulation = "Simulation"
@@ -31,6 +32,7 @@ enum Layer: String, Sendable {
         case .client: ModuleSet(layers: [.core, .formats, .client])
         case .libraries: ModuleSet(layers: [.core, .formats, .client, .libraries])
         case .streams: ModuleSet(layers: [.core, .formats, .client, .libraries, .streams])
+        case .connect: ModuleSet(layers: [.core, .formats, .io, .client, .libraries, .connect])
         case .server: ModuleSet(layers: [.core, .formats, .stateMachines, .io, .server])
         case .tools:
             ModuleSet(
@@ -110,7 +112,7 @@ enum ModuleLayers {
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "Client", "ToolIO",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient",
-            "IdentityProviders", "MartletClient",
+            "IdentityProviders", "MartletClient", "ConnectAPI",
         ]),
         "Glibc": ModuleSet(modules: ["Bytes", "Platform", "Networking", "wire-generator"]),
         // The generator and its plugin run only at build time.

@@ -1,0 +1,82 @@
+/// The services that the worker provides to every connector and task. Use a context only on the plug-in's own thread.
+public protocol PluginContext: AnyObject {
+    var connectorName: String { get }
+    var log: PluginLog { get }
+    var interruption: Interruption { get }
+    /// The worker's settings, which hold the limits that an operator places on plug-ins.
+    var workerProperties: [String: String] { get }
+    /// The wall-clock time in milliseconds since the Unix epoch.
+    var currentTimeMillis: Int64 { get }
+    /// The time since an arbitrary start, from a monotonic clock.
+    var uptime: Duration { get }
+
+    /// Blocks the thread. Throws `ConnectError.interrupted` as soon as an interruption is requested.
+    func sleep(for duration: Duration) throws(ConnectError)
+}
+
+/// The services that the worker provides to a connector.
+public protocol ConnectorContext: PluginContext {
+    /// Makes the worker call `taskConfigs` again, and restart the tasks if the result has changed.
+    func requestTaskReconfiguration()
+    /// Returns the stored offsets of those `partitions` that have one. Blocks until they are up to date.
+    func offsets(for partitions: [SourcePartition]) throws(ConnectError) -> [SourcePartition:
+        SourceOffset]
+}
+
+/// The services that the worker provides to every task.
+public protocol TaskContext: PluginContext {
+    /// The task's number within its connector, starting at 0.
+    var taskID: Int { get }
+
+    /// Shows the progress of a long operation in the task's status. Nil removes it.
+    func reportProgress(_ progress: TaskProgress?)
+    /// Makes the worker commit offsets soon, without waiting for `offset.flush.interval.ms`.
+    func requestCommit()
+}
+
+/// The progress of a long operation, such as a snapshot.
+public struct TaskProgress: Hashable, Sendable {
+    /// The operation, such as `snapshot of public.orders`.
+    public var activity: String
+    /// The number of records that are done.
+    public var completed: Int64
+    /// The estimated number of records, if it is known.
+    public var total: Int64?
+
+    public init(activity: String, completed: Int64, total: Int64? = nil) {
+        self.activity = activity
+        self.completed = completed
+        self.total = total
+    }
+}
+
+/// A plug-in's logger. An entry is an event name with fields, such as `log.info("objectUploaded", ["key": key])`.
+/// The worker adds the connector's name and the task's number.
+public struct PluginLog: Sendable {
+    public enum Level: Comparable, Sendable {
+        case debug, info, warn, error
+    }
+
+    public typealias Fields = KeyValuePairs<String, any CustomStringConvertible>
+
+    private let write: @Sendable (Level, String, () -> Fields) -> Void
+
+    /// Creates a logger. `write` evaluates the fields only if the level is enabled.
+    public init(write: @escaping @Sendable (Level, _ event: String, _ fields: () -> Fields) -> Void)
+    {
+        self.write = write
+    }
+
+    public func debug(_ event: String, _ fields: @autoclosure () -> Fields = [:]) {
+        write(.debug, event, fields)
+    }
+    public func info(_ event: String, _ fields: @autoclosure () -> Fields = [:]) {
+        write(.info, event, fields)
+    }
+    public func warn(_ event: String, _ fields: @autoclosure () -> Fields = [:]) {
+        write(.warn, event, fields)
+    }
+    public func error(_ event: String, _ fields: @autoclosure () -> Fields = [:]) {
+        write(.error, event, fields)
+    }
+}

@@ -1,0 +1,75 @@
+/// A connector that copies data from Kafka into an external system.
+public protocol SinkConnector: Connector {
+    /// Creates and starts a task. The worker calls it on the task's thread, so it may block.
+    static func makeTask(config: Config, context: any SinkTaskContext) throws(ConnectError)
+        -> any SinkTask
+
+    /// Checks the offsets that a user is about to commit for a stopped connector (KIP-875). A nil offset is a reset.
+    ///
+    /// - Returns: true if the connector has checked them and updated any state of its own in the external system.
+    /// - Throws: an error to reject the request.
+    func alterOffsets(_ offsets: [SinkPartition: Int64?]) throws(ConnectError) -> Bool
+}
+
+extension SinkConnector {
+    public func alterOffsets(_ offsets: [SinkPartition: Int64?]) throws(ConnectError) -> Bool {
+        false
+    }
+}
+
+/// A task that writes to an external system. The worker makes all calls on the task's own thread, one at a time.
+public protocol SinkTask: AnyObject {
+    /// Receives newly assigned partitions, before any of their records.
+    func open(_ partitions: [SinkPartition]) throws(ConnectError)
+
+    /// Writes or buffers records. The worker also calls it with no records about once a second, for time-based work.
+    /// After a retriable error, the worker waits and passes the same records again.
+    func put(_ records: [SinkRecord]) throws(ConnectError)
+
+    /// Returns the offsets that are safe to commit. An offset is that of the next record to consume.
+    ///
+    /// The default returns `current`, which is correct if `put` does not buffer. The worker commits nothing for a
+    /// partition that the result omits. After an error, it rewinds to the last committed offsets.
+    ///
+    /// - Parameter current: the position after the last consumed record of each partition that is being committed.
+    func preCommit(_ current: [SinkPartition: Int64]) throws(ConnectError) -> [SinkPartition: Int64]
+
+    /// Receives partitions that were revoked or lost. The task discards their buffered records. For revoked partitions,
+    /// the worker calls `preCommit` first.
+    func close(_ partitions: [SinkPartition]) throws(ConnectError)
+
+    /// Releases resources. It is the last call, and also follows a failure.
+    func stop()
+}
+
+extension SinkTask {
+    public func open(_ partitions: [SinkPartition]) throws(ConnectError) {}
+    public func preCommit(_ current: [SinkPartition: Int64]) throws(ConnectError) -> [SinkPartition:
+        Int64]
+    { current }
+    public func close(_ partitions: [SinkPartition]) throws(ConnectError) {}
+}
+
+/// The services that the worker provides to a sink task. Requests take effect when the task's current call returns.
+public protocol SinkTaskContext: TaskContext {
+    /// The partitions that the task consumes.
+    var assignment: [SinkPartition] { get }
+    /// The destination of records that the task cannot write. It is nil unless a dead-letter topic or error logging is
+    /// configured (KIP-610).
+    var errantRecordReporter: (any ErrantRecordReporter)? { get }
+
+    /// Continues consuming at these offsets. A sink that stores offsets with its data calls it in `open`.
+    func seek(to offsets: [SinkPartition: Int64])
+    func pause(_ partitions: [SinkPartition])
+    func resume(_ partitions: [SinkPartition])
+    /// Sets the wait before the next call of `put`, after the current one throws a retriable error.
+    func setRetryBackoff(_ delay: Duration)
+}
+
+/// The destination of records that a sink task cannot write (KIP-610).
+public protocol ErrantRecordReporter: AnyObject {
+    /// Reports a record of the current `put`. The worker commits its offset only after the dead-letter topic has it.
+    ///
+    /// - Throws: an error that the task must propagate, if `errors.tolerance` is `none`.
+    func report(_ record: SinkRecord, error: ConnectError) throws(ConnectError)
+}

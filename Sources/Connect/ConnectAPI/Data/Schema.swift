@@ -1,0 +1,201 @@
+/// The type of a value, with optional metadata. It corresponds to Kafka's `ConnectSchema`.
+///
+/// A schema is immutable. Create it once and use the same instance for all records: comparing an instance with itself
+/// and hashing take constant time, and converters and transforms cache their work per schema.
+public final class Schema: Sendable {
+    /// The physical type. The raw value is the name of Kafka's `Schema.Type` in lower case.
+    public enum Kind: String, Hashable, Sendable, CaseIterable {
+        case int8, int16, int32, int64, float32, float64, boolean, string, bytes
+        case array, map, `struct`
+
+        public var isPrimitive: Bool { self != .array && self != .map && self != .struct }
+    }
+
+    /// A named text that qualifies a schema, such as the scale of a decimal.
+    public struct Parameter: Hashable, Sendable {
+        public var name: String
+        public var value: String
+
+        public init(_ name: String, _ value: String) {
+            self.name = name
+            self.value = value
+        }
+    }
+
+    public let kind: Kind
+    /// Whether the value may be null.
+    public let isOptional: Bool
+    /// The value that replaces null, or `.null` if there is none.
+    public let defaultValue: Value
+    public let name: String?
+    public let version: Int32?
+    public let doc: String?
+    /// The parameters, in the order in which converters write them.
+    public let parameters: [Parameter]
+    /// The fields of a struct. Other kinds have none.
+    public let fields: [Field]
+    /// The schema of a map's keys.
+    public let keySchema: Schema?
+    /// The schema of a map's values or an array's elements.
+    public let valueSchema: Schema?
+    /// The logical type that the name and the kind denote, if any.
+    public let logicalType: LogicalType?
+
+    private let fieldIndexes: [String: Int]
+    private let precomputedHash: Int
+
+    init(_ builder: SchemaBuilder) {
+        kind = builder.kind
+        isOptional = builder.isOptional
+        defaultValue = builder.defaultValue
+        name = builder.name
+        version = builder.version
+        doc = builder.doc
+        parameters = builder.parameters
+        fields = builder.fields
+        keySchema = builder.keySchema
+        valueSchema = builder.valueSchema
+        logicalType = LogicalType(builder)
+        fieldIndexes = Dictionary(fields.map { ($0.name, $0.index) }) { first, _ in first }
+        var hasher = Hasher()
+        hasher.combine(kind)
+        hasher.combine(isOptional)
+        hasher.combine(name)
+        hasher.combine(version)
+        hasher.combine(fields)
+        hasher.combine(valueSchema)
+        precomputedHash = hasher.finalize()
+    }
+
+    /// Returns the field with this name, or nil if there is none.
+    public func field(_ name: String) -> Field? { fieldIndexes[name].map { fields[$0] } }
+
+    /// Returns the value of the parameter with this name, or nil if there is none.
+    public func parameter(_ name: String) -> String? { parameters.first { $0.name == name }?.value }
+
+    /// Returns a copy that differs by the changes that `change` makes.
+    public func modified(_ change: (inout SchemaBuilder) -> Void) -> Schema {
+        var builder = SchemaBuilder(self)
+        change(&builder)
+        return builder.build()
+    }
+
+    /// Returns this schema if it is optional, and otherwise an optional copy.
+    public func optional() -> Schema { isOptional ? self : modified { $0.isOptional = true } }
+}
+
+extension Schema: Hashable, CustomStringConvertible {
+    public static func == (a: Schema, b: Schema) -> Bool {
+        if a === b { return true }
+        return a.precomputedHash == b.precomputedHash && a.kind == b.kind
+            && a.isOptional == b.isOptional && a.name == b.name && a.version == b.version
+            && a.doc == b.doc && a.parameters == b.parameters && a.fields == b.fields
+            && a.keySchema == b.keySchema && a.valueSchema == b.valueSchema
+            && a.defaultValue == b.defaultValue
+    }
+
+    public func hash(into hasher: inout Hasher) { hasher.combine(precomputedHash) }
+
+    public var description: String { name.map { "\($0) (\(kind.rawValue))" } ?? kind.rawValue }
+}
+
+extension Schema {
+    public static let int8 = SchemaBuilder(.int8).build()
+    public static let int16 = SchemaBuilder(.int16).build()
+    public static let int32 = SchemaBuilder(.int32).build()
+    public static let int64 = SchemaBuilder(.int64).build()
+    public static let float32 = SchemaBuilder(.float32).build()
+    public static let float64 = SchemaBuilder(.float64).build()
+    public static let boolean = SchemaBuilder(.boolean).build()
+    public static let string = SchemaBuilder(.string).build()
+    public static let bytes = SchemaBuilder(.bytes).build()
+
+    public static let optionalInt8 = int8.optional()
+    public static let optionalInt16 = int16.optional()
+    public static let optionalInt32 = int32.optional()
+    public static let optionalInt64 = int64.optional()
+    public static let optionalFloat32 = float32.optional()
+    public static let optionalFloat64 = float64.optional()
+    public static let optionalBoolean = boolean.optional()
+    public static let optionalString = string.optional()
+    public static let optionalBytes = bytes.optional()
+
+    public static let date = SchemaBuilder(logical: .date).build()
+    public static let time = SchemaBuilder(logical: .time).build()
+    public static let timestamp = SchemaBuilder(logical: .timestamp).build()
+
+    /// Returns a required schema for decimals with `scale` digits after the point.
+    public static func decimal(scale: Int32) -> Schema {
+        SchemaBuilder(logical: .decimal(scale: scale)).build()
+    }
+
+    /// Returns a required array schema.
+    public static func array(of element: Schema) -> Schema {
+        SchemaBuilder(arrayOf: element).build()
+    }
+
+    /// Returns a required map schema.
+    public static func map(keys: Schema, values: Schema) -> Schema {
+        SchemaBuilder(keys: keys, values: values).build()
+    }
+
+    /// Returns a required struct schema. The field names must be distinct.
+    public static func `struct`(name: String? = nil, _ fields: KeyValuePairs<String, Schema>)
+        -> Schema
+    {
+        var builder = SchemaBuilder(.struct, name: name)
+        for (name, schema) in fields { builder.addField(name, schema) }
+        return builder.build()
+    }
+}
+
+/// A field of a struct schema.
+public struct Field: Hashable, Sendable {
+    public let name: String
+    /// The position in `Schema.fields` and in `Struct.values`.
+    public let index: Int
+    public let schema: Schema
+}
+
+/// One of Kafka's four logical types. Other named schemas, such as Debezium's, use values of their physical type.
+public enum LogicalType: Hashable, Sendable {
+    /// `Value.decimal`, encoded as bytes.
+    case decimal(scale: Int32)
+    /// `Value.date`, encoded as int32.
+    case date
+    /// `Value.time`, encoded as int32.
+    case time
+    /// `Value.timestamp`, encoded as int64.
+    case timestamp
+
+    /// The name of the schemas of this type.
+    public var schemaName: String {
+        switch self {
+        case .decimal: "org.apache.kafka.connect.data.Decimal"
+        case .date: "org.apache.kafka.connect.data.Date"
+        case .time: "org.apache.kafka.connect.data.Time"
+        case .timestamp: "org.apache.kafka.connect.data.Timestamp"
+        }
+    }
+
+    /// The physical type.
+    public var kind: Schema.Kind {
+        switch self {
+        case .decimal: .bytes
+        case .date, .time: .int32
+        case .timestamp: .int64
+        }
+    }
+
+    fileprivate init?(_ builder: SchemaBuilder) {
+        guard let name = builder.name else { return nil }
+        let scale = builder.parameters.first { $0.name == "scale" }.flatMap { Int32($0.value) }
+        let candidates =
+            [.date, .time, .timestamp] + (scale.map { [Self.decimal(scale: $0)] } ?? [])
+        guard
+            let match = candidates.first(where: { $0.kind == builder.kind && $0.schemaName == name }
+            )
+        else { return nil }
+        self = match
+    }
+}

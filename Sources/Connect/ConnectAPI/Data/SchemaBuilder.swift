@@ -1,0 +1,83 @@
+/// The mutable description of a schema. `build` creates the immutable `Schema`.
+public struct SchemaBuilder: Sendable {
+    public let kind: Schema.Kind
+    public var isOptional: Bool
+    /// The value that replaces null, or `.null` for none. It must be valid for the schema.
+    public var defaultValue = Value.null
+    public var name: String?
+    public var version: Int32?
+    public var doc: String?
+    public var parameters: [Schema.Parameter] = []
+    public private(set) var fields: [Field] = []
+    /// The schema of a map's keys.
+    public var keySchema: Schema?
+    /// The schema of a map's values or an array's elements.
+    public var valueSchema: Schema?
+
+    public init(
+        _ kind: Schema.Kind, name: String? = nil, version: Int32? = nil, isOptional: Bool = false
+    ) {
+        self.kind = kind
+        self.name = name
+        self.version = version
+        self.isOptional = isOptional
+    }
+
+    public init(logical type: LogicalType, isOptional: Bool = false) {
+        self.init(type.kind, name: type.schemaName, version: 1, isOptional: isOptional)
+        if case .decimal(let scale) = type { setParameter("scale", String(scale)) }
+    }
+
+    public init(arrayOf element: Schema, isOptional: Bool = false) {
+        self.init(.array, isOptional: isOptional)
+        valueSchema = element
+    }
+
+    public init(keys: Schema, values: Schema, isOptional: Bool = false) {
+        self.init(.map, isOptional: isOptional)
+        keySchema = keys
+        valueSchema = values
+    }
+
+    /// Copies all properties of `schema`.
+    public init(_ schema: Schema) {
+        self.init(schema.kind, metadataOf: schema)
+        isOptional = schema.isOptional
+        defaultValue = schema.defaultValue
+        fields = schema.fields
+        keySchema = schema.keySchema
+        valueSchema = schema.valueSchema
+    }
+
+    /// Copies only the name, version, doc and parameters of `schema`, like Kafka's `SchemaUtil.copySchemaBasics`.
+    public init(_ kind: Schema.Kind, metadataOf schema: Schema) {
+        self.init(kind, name: schema.name, version: schema.version)
+        doc = schema.doc
+        parameters = schema.parameters
+    }
+
+    /// Appends a field to a struct schema. The caller ensures that the names are distinct.
+    public mutating func addField(_ name: String, _ schema: Schema) {
+        precondition(kind == .struct, "Only a struct schema has fields.")
+        fields.append(Field(name: name, index: fields.count, schema: schema))
+    }
+
+    /// Replaces the parameter with this name, or appends it.
+    public mutating func setParameter(_ name: String, _ value: String) {
+        if let index = parameters.firstIndex(where: { $0.name == name }) {
+            parameters[index].value = value
+        } else {
+            parameters.append(Schema.Parameter(name, value))
+        }
+    }
+
+    /// Creates the schema. An array needs `valueSchema`, and a map also needs `keySchema`.
+    public func build() -> Schema {
+        precondition(
+            (keySchema != nil) == (kind == .map), "Exactly the map schemas have a key schema.")
+        precondition(
+            (valueSchema != nil) == (kind == .map || kind == .array),
+            "Exactly the map and array schemas have a value schema.")
+        return Schema(self)
+    }
+}

@@ -1,0 +1,27 @@
+/// A bounded cache of results that depend only on a schema, such as its JSON text or its transformed schema.
+///
+/// Repeating the previous lookup costs one pointer comparison. A full cache is emptied.
+public struct SchemaCache<Entry> {
+    private let capacity: Int
+    private var entries: [Schema: Entry] = [:]
+    private var latest: (schema: Schema, entry: Entry)?
+
+    public init(capacity: Int = 1_000) { self.capacity = capacity }
+
+    /// Returns the cached result for `schema`. Calls `compute` if there is none.
+    public mutating func entry(
+        for schema: Schema, compute: (Schema) throws(ConnectError) -> Entry
+    ) throws(ConnectError) -> Entry {
+        if let latest, latest.schema === schema { return latest.entry }
+        let entry: Entry
+        if let cached = entries[schema] {
+            entry = cached
+        } else {
+            entry = try compute(schema)
+            if entries.count >= capacity { entries.removeAll(keepingCapacity: true) }
+            entries[schema] = entry
+        }
+        latest = (schema, entry)
+        return entry
+    }
+}

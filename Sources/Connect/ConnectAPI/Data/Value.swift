@@ -1,0 +1,198 @@
+/// A key, a value or a header value in Connect's data model. Numbers and short strings need no allocation.
+public enum Value: Hashable, Sendable {
+    case null
+    case boolean(Bool)
+    case int8(Int8)
+    case int16(Int16)
+    case int32(Int32)
+    case int64(Int64)
+    case float32(Float)
+    case float64(Double)
+    case string(String)
+    case bytes([UInt8])
+    case array([Value])
+    /// The entries in insertion order, with distinct keys. A JSON object without a schema is a map with string keys.
+    case map([MapEntry])
+    case `struct`(Struct)
+    case decimal(BigDecimal)
+    /// The days since 1970-01-01.
+    case date(Int32)
+    /// The milliseconds since midnight.
+    case time(Int32)
+    /// The milliseconds since 1970-01-01T00:00:00Z.
+    case timestamp(Int64)
+
+    @inlinable public var isNull: Bool { if case .null = self { true } else { false } }
+
+    /// The contents of a string, or nil for any other value.
+    public var string: String? { if case .string(let text) = self { text } else { nil } }
+
+    /// The contents of a boolean, or nil for any other value.
+    public var boolean: Bool? { if case .boolean(let flag) = self { flag } else { nil } }
+
+    /// The contents of a struct, or nil for any other value.
+    public var `struct`: Struct? { if case .struct(let contents) = self { contents } else { nil } }
+
+    /// The contents of an integer of any width, or nil for any other value.
+    public var integer: Int64? {
+        switch self {
+        case .int8(let number): Int64(number)
+        case .int16(let number): Int64(number)
+        case .int32(let number): Int64(number)
+        case .int64(let number): number
+        case .null, .boolean, .float32, .float64, .string, .bytes, .array, .map, .struct, .decimal,
+            .date, .time, .timestamp:
+            nil
+        }
+    }
+
+    /// The physical type, or nil for null.
+    public var kind: Schema.Kind? {
+        switch self {
+        case .null: nil
+        case .boolean: .boolean
+        case .int8: .int8
+        case .int16: .int16
+        case .int32, .date, .time: .int32
+        case .int64, .timestamp: .int64
+        case .float32: .float32
+        case .float64: .float64
+        case .string: .string
+        case .bytes, .decimal: .bytes
+        case .array: .array
+        case .map: .map
+        case .struct: .struct
+        }
+    }
+
+    /// The logical type, or nil for a value of a physical type.
+    public var logicalType: LogicalType? {
+        switch self {
+        case .decimal(let number): .decimal(scale: number.scale)
+        case .date: .date
+        case .time: .time
+        case .timestamp: .timestamp
+        case .null, .boolean, .int8, .int16, .int32, .int64, .float32, .float64, .string, .bytes,
+            .array, .map, .struct:
+            nil
+        }
+    }
+
+    /// The name of the value's type, for error messages, which must not reveal the value itself.
+    public var typeName: String { logicalType?.schemaName ?? kind?.rawValue ?? "null" }
+}
+
+/// A key and its value in `Value.map`.
+public struct MapEntry: Hashable, Sendable {
+    public var key: Value
+    public var value: Value
+
+    public init(key: Value, value: Value) {
+        self.key = key
+        self.value = value
+    }
+
+    public init(_ name: String, _ value: Value) { self.init(key: .string(name), value: value) }
+}
+
+extension [MapEntry] {
+    /// The value of a string key, or nil if the key is absent. Assigning nil removes the entry. Takes linear time.
+    public subscript(name: String) -> Value? {
+        get { first { $0.key.string == name }?.value }
+        set {
+            switch (firstIndex { $0.key.string == name }, newValue) {
+            case (let index?, let value?): self[index].value = value
+            case (let index?, nil): remove(at: index)
+            case (nil, let value?): append(MapEntry(name, value))
+            case (nil, nil): break
+            }
+        }
+    }
+}
+
+/// A value with one element per field of its schema.
+public struct Struct: Hashable, Sendable {
+    public let schema: Schema
+    /// The values by field index. Defaults are not applied. The count must remain that of the schema's fields.
+    public var values: [Value]
+
+    /// Creates a struct from the values of all fields, in order. This is the fastest way, and it checks only the count.
+    public init(_ schema: Schema, values: [Value]) {
+        precondition(values.count == schema.fields.count, "A struct needs one value per field.")
+        self.schema = schema
+        self.values = values
+    }
+
+    /// Creates a struct whose fields are all null.
+    public init(_ schema: Schema) {
+        self.init(schema, values: Array(repeating: .null, count: schema.fields.count))
+    }
+
+    /// The value of a field without its default, or nil if the schema has no such field.
+    public subscript(name: String) -> Value? { schema.field(name).map { values[$0.index] } }
+
+    /// Returns the value of one of the schema's fields, or the field's default if the value is null.
+    public func valueOrDefault(_ field: Field) -> Value {
+        values[field.index].isNull ? field.schema.defaultValue : values[field.index]
+    }
+
+    /// Sets a field. Throws if the schema has no such field or the value is invalid for it.
+    public mutating func put(_ name: String, _ value: Value) throws(ConnectError) {
+        guard let field = schema.field(name) else {
+            throw ConnectError(.data, "The schema \(schema) has no field '\(name)'.")
+        }
+        try field.schema.validate(value, field: name)
+        values[field.index] = value
+    }
+}
+
+/// A value and its schema. The schema is nil for schemaless data.
+public struct SchemaAndValue: Hashable, Sendable {
+    public var schema: Schema?
+    public var value: Value
+
+    public init(_ schema: Schema?, _ value: Value) {
+        self.schema = schema
+        self.value = value
+    }
+
+    public init(_ contents: Struct) { self.init(contents.schema, .struct(contents)) }
+
+    /// No schema and no value, as in a tombstone.
+    public static var null: SchemaAndValue { SchemaAndValue(nil, .null) }
+}
+
+extension Schema {
+    /// Checks that `value` conforms to this schema, including its elements and fields.
+    ///
+    /// - Parameter field: the name of the field that holds the value, for the error message.
+    public func validate(_ value: Value, field: String? = nil) throws(ConnectError) {
+        func invalid(_ reason: String) -> ConnectError {
+            ConnectError(
+                .data, "The value\(field.map { " of the field '\($0)'" } ?? "") \(reason).")
+        }
+        if value.isNull {
+            guard isOptional else { throw invalid("is null, but its schema is not optional") }
+            return
+        }
+        guard value.kind == kind, value.logicalType?.schemaName == logicalType?.schemaName else {
+            throw invalid("has the type \(value.typeName), but its schema is \(self)")
+        }
+        if case .array(let elements) = value {
+            for element in elements { try valueSchema?.validate(element, field: field) }
+        } else if case .map(let entries) = value {
+            for entry in entries {
+                try keySchema?.validate(entry.key, field: field)
+                try valueSchema?.validate(entry.value, field: field)
+            }
+        } else if case .struct(let contents) = value {
+            guard contents.schema == self else {
+                throw invalid("is a struct with a different schema")
+            }
+            for field in fields
+            where !contents.values[field.index].isNull || field.schema.defaultValue.isNull {
+                try field.schema.validate(contents.values[field.index], field: field.name)
+            }
+        }
+    }
+}

@@ -1,0 +1,37 @@
+/// A serializer of keys or values. Each task has its own instances and uses them on one thread.
+public protocol Converter: AnyObject {
+    /// Serializes a key or a value. Nil is Kafka's null.
+    func encode(_ data: SchemaAndValue, topic: String) throws(ConnectError) -> [UInt8]?
+    /// Deserializes a key or a value, which is untrusted input.
+    func decode(_ bytes: [UInt8]?, topic: String) throws(ConnectError) -> SchemaAndValue
+}
+
+/// A serializer of header values (KIP-145). Each task has its own instance and uses it on one thread.
+public protocol HeaderConverter: AnyObject {
+    func encodeHeader(_ header: Header, topic: String) throws(ConnectError) -> [UInt8]?
+    func decodeHeader(_ bytes: [UInt8]?, key: String, topic: String) throws(ConnectError)
+        -> SchemaAndValue
+}
+
+extension HeaderConverter where Self: Converter {
+    public func encodeHeader(_ header: Header, topic: String) throws(ConnectError) -> [UInt8]? {
+        try encode(header.value, topic: topic)
+    }
+
+    public func decodeHeader(_ bytes: [UInt8]?, key: String, topic: String) throws(ConnectError)
+        -> SchemaAndValue
+    {
+        try decode(bytes, topic: topic)
+    }
+}
+
+/// A single message transform (KIP-66). Each task has its own instances and uses them on one thread.
+public protocol Transformation: AnyObject {
+    /// Returns the changed record, or nil to drop it.
+    func apply(_ record: ConnectRecord) throws(ConnectError) -> ConnectRecord?
+}
+
+/// A condition that selects the records to which a transform applies (KIP-585). It is Kafka's `Predicate`.
+public protocol RecordPredicate: AnyObject {
+    func test(_ record: ConnectRecord) throws(ConnectError) -> Bool
+}

@@ -1,0 +1,104 @@
+/// The part of a source or sink record that transforms read and change.
+public struct ConnectRecord: Hashable, Sendable {
+    public var topic: String
+    /// The Kafka partition. If it is nil in a source record, the producer selects one.
+    public var partition: Int32?
+    public var key: SchemaAndValue
+    public var value: SchemaAndValue
+    /// The milliseconds since the Unix epoch. If it is nil in a source record, the producer uses the current time.
+    public var timestamp: Int64?
+    /// The headers in order. Keys may repeat.
+    public var headers: [Header]
+    /// The Kafka offset of a sink record. It is nil in a source record.
+    public var offset: Int64?
+
+    public init(
+        topic: String, partition: Int32? = nil, key: SchemaAndValue = .null, value: SchemaAndValue,
+        timestamp: Int64? = nil, headers: [Header] = [], offset: Int64? = nil
+    ) {
+        self.topic = topic
+        self.partition = partition
+        self.key = key
+        self.value = value
+        self.timestamp = timestamp
+        self.headers = headers
+        self.offset = offset
+    }
+}
+
+/// A record header with a typed value (KIP-145).
+public struct Header: Hashable, Sendable {
+    public var key: String
+    public var value: SchemaAndValue
+
+    public init(_ key: String, _ value: SchemaAndValue) {
+        self.key = key
+        self.value = value
+    }
+}
+
+/// A record that a source task produces, with its position in the source system.
+public struct SourceRecord: Hashable, Sendable {
+    public var sourcePartition: SourcePartition
+    /// The position from which a restarted task continues once Kafka has this record and all earlier ones.
+    ///
+    /// Nil leaves the position unchanged. The worker commits transactions only between polls, unless the connector
+    /// defines the boundaries, so a task can save allocations by setting the offset only on the last record of a poll.
+    public var sourceOffset: SourceOffset?
+    /// The record to write. If it is nil, the worker only stores the offset, as it does for a filtered record.
+    public var record: ConnectRecord?
+
+    public init(
+        sourcePartition: SourcePartition, sourceOffset: SourceOffset?, record: ConnectRecord?
+    ) {
+        self.sourcePartition = sourcePartition
+        self.sourceOffset = sourceOffset
+        self.record = record
+    }
+}
+
+/// A record that a sink task receives.
+public struct SinkRecord: Hashable, Sendable {
+    /// The record after the transforms, which may have changed its topic.
+    public var record: ConnectRecord
+    /// The partition from which the record was consumed. Offsets are committed under this partition (KIP-793).
+    public let origin: SinkPartition
+    /// The record's offset in `origin`.
+    public let offset: Int64
+
+    public init(_ record: ConnectRecord, origin: SinkPartition, offset: Int64) {
+        self.record = record
+        self.origin = origin
+        self.offset = offset
+    }
+}
+
+/// A Kafka topic partition that a sink consumes.
+public struct SinkPartition: Hashable, Comparable, Sendable, CustomStringConvertible {
+    public var topic: String
+    public var partition: Int32
+
+    public init(topic: String, partition: Int32) {
+        self.topic = topic
+        self.partition = partition
+    }
+
+    public var description: String { "\(topic)-\(partition)" }
+
+    public static func < (a: Self, b: Self) -> Bool {
+        (a.topic, a.partition) < (b.topic, b.partition)
+    }
+}
+
+/// The place at which Kafka stored a source record.
+public struct RecordPosition: Hashable, Sendable {
+    public var topic: String
+    public var partition: Int32
+    public var offset: Int64
+
+    public init(topic: String, partition: Int32, offset: Int64) {
+        self.topic = topic
+        self.partition = partition
+        self.offset = offset
+    }
+}
