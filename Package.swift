@@ -69,6 +69,7 @@ let system: [Target] = [
     .target(name: "CCRC", path: "Sources/System/CCRC", cSettings: [.unsafeFlags(["-O3"])]),
     .target(name: "CCurl", path: "Sources/System/CCurl"),
     .target(name: "CKerberos", path: "Sources/System/CKerberos"),
+    .target(name: "CMicroHTTP", path: "Sources/System/CMicroHTTP"),
     .target(name: "CPlatform", path: "Sources/System/CPlatform"),
     .target(name: "CRE2", path: "Sources/System/CRE2", linkerSettings: [.linkedLibrary("re2")]),
     .target(
@@ -164,6 +165,11 @@ let io: [Target] = [
     module(
         "HTTPClient", in: "IO",
         uses: ["CCurl", "Bytes", "Model", "Ports", "Platform", "Networking"]),
+    module("HTTPRouting", in: "IO", uses: ["Bytes", "Ports"], optimize: .buildTime),
+    module(
+        "HTTPServer", in: "IO",
+        uses: ["CMicroHTTP", "Bytes", "Model", "Ports", "Platform", "Networking", "HTTPRouting"],
+        optimize: .buildTime),
     module(
         "IdentityProviders", in: "IO",
         uses: ["CKerberos", "Bytes", "Model", "Ports", "TextFormats", "Platform", "HTTPClient"],
@@ -436,6 +442,9 @@ let unitTests: [Target] = [
     tests(
         "HTTPClientTests", in: "IO",
         uses: ["Bytes", "Model", "Ports", "Platform", "Networking", "HTTPClient"]),
+    tests(
+        "HTTPServerTests", in: "IO",
+        uses: ["Bytes", "Ports", "Platform", "HTTPRouting", "HTTPServer"]),
     tests(
         "IdentityProvidersTests", in: "IO", uses: ["Bytes", "Model", "Ports", "IdentityProviders"]),
     tests(

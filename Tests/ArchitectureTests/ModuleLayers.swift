@@ -90,9 +90,11 @@ enum ModuleLayers {
         // The server, the client and the log storage use `Ports` instead, so that the simulator can run them.
         "Platform": ModuleSet(
             layers: [.tools, .executables],
-            modules: ["Networking", "HTTPClient", "IdentityProviders", "ClientSetup"]),
-        "Networking": ModuleSet(layers: [.tools], modules: ["HTTPClient", "ClientSetup", "martlet"]),
-        "HTTPClient": ModuleSet(layers: [.tools], modules: ["IdentityProviders", "ClientSetup", "martlet"]),
+            modules: ["Networking", "HTTPClient", "HTTPServer", "IdentityProviders", "ClientSetup"]),
+        "Networking": ModuleSet(
+            layers: [.tools], modules: ["HTTPClient", "HTTPServer", "ClientSetup", "martlet"]),
+        "HTTPClient": ModuleSet(
+            layers: [.tools], modules: ["IdentityProviders", "ClientSetup", "martlet"]),
         "IdentityProviders": ModuleSet(layers: [.tools], modules: ["ClientSetup", "martlet"]),
 
         "CCRC": ModuleSet(modules: ["Bytes"]),
@@ -103,6 +105,7 @@ enum ModuleLayers {
         "CRE2": ModuleSet(modules: ["Patterns"]),
         "CPCRE2": ModuleSet(modules: ["Patterns"]),
         "CCurl": ModuleSet(modules: ["HTTPClient"]),
+        "CMicroHTTP": ModuleSet(modules: ["HTTPServer"]),
         "CKerberos": ModuleSet(modules: ["IdentityProviders"]),
         "COpenSSL": ModuleSet(modules: ["Cryptography"]),
         "CPlatform": ModuleSet(modules: ["Platform", "Networking"]),
@@ -111,7 +114,7 @@ enum ModuleLayers {
         "Synchronization": ModuleSet(modules: [
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "Client", "ToolIO",
-            "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient",
+            "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",
             "IdentityProviders", "MartletClient", "ConnectAPI",
         ]),
         "Glibc": ModuleSet(modules: ["Bytes", "Platform", "Networking", "wire-generator"]),
@@ -135,7 +138,7 @@ enum ModuleLayers {
     /// The modules that may use `unsafe`.
     static let unsafeModules: Set<String> = [
         "Bytes", "Compression", "Patterns", "Cryptography", "Platform", "Networking", "HTTPClient",
-        "IdentityProviders",
+        "HTTPServer", "IdentityProviders",
     ]
 
     /// The modules that may bypass `Sendable` checks. `LoopBound` in `Ports` relies on confinement to one event loop,

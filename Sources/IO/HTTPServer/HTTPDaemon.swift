@@ -1,0 +1,124 @@
+internal import CMicroHTTP
+internal import HTTPRouting
+internal import Model
+internal import Networking
+internal import Platform
+internal import Ports
+
+/// One libmicrohttpd instance. It runs on an event loop, which watches the library's own epoll descriptor.
+@safe final class HTTPDaemon: EventSource {
+    let loop: EpollLoop
+    let limits: HTTPServer.Limits
+    let handler: HTTPHandler
+    let onRejected: @Sendable (String, String) -> Void
+    private(set) var server: OpaquePointer?
+    private(set) var requiresClientCertificate = false
+    /// The total size of the bodies of all current requests.
+    var bufferedBytes = 0
+    /// The open connections. The library holds unretained pointers to them.
+    var connections: [ObjectIdentifier: HTTPConnection] = [:]
+    private var timer: TimerID?
+    private var registration: EventRegistration?
+
+    init(
+        on loop: EpollLoop, _ limits: HTTPServer.Limits,
+        onRejected: @escaping @Sendable (String, String) -> Void, handler: @escaping HTTPHandler
+    ) {
+        (self.loop, self.limits, self.onRejected, self.handler) = (
+            loop, limits, onRejected, handler
+        )
+    }
+
+    /// Creates the library's instance and returns its port. No callback runs before `start`.
+    func bind(host: String, port: UInt16, tls: TLSSettings?) throws -> UInt16 {
+        let credentials = try tls.map(Self.credentials)
+        requiresClientCertificate = tls?.clientCertificate == .required
+        let trusted = requiresClientCertificate ? credentials?.trusted : nil
+        var priorities = "NORMAL:-VERS-ALL"
+        if tls?.versions.contains(.tls13) == true { priorities += ":+VERS-TLS1.3" }
+        if tls?.versions.contains(.tls12) == true { priorities += ":+VERS-TLS1.2" }
+        var cause = [UInt8](repeating: 0, count: 512)
+        // SAFETY: The strings outlive the call, which copies them. `loopStopped` frees the instance while `self` exists.
+        func start(
+            _ host: UnsafePointer<CChar>, _ identity: UnsafePointer<CChar>?,
+            _ trusted: UnsafePointer<CChar>?, _ priorities: UnsafePointer<CChar>
+        ) {
+            let options = unsafe chttpd_options(
+                host: host, port: port, connections_max: UInt32(clamping: limits.connectionsMax),
+                idle_seconds: UInt32(clamping: limits.clientTimeout.components.seconds + 1),
+                buffer_bytes: limits.headerBytesMax, identity: identity, trusted: trusted,
+                priorities: priorities)
+            let (context, size) = unsafe (Unmanaged.passUnretained(self).toOpaque(), cause.count)
+            unsafe server = chttpd_start(options, Self.callbacks, context, &cause, size)
+        }
+        unsafe start(host, credentials?.identity, trusted, priorities)
+        guard let server = unsafe server else {
+            let text = String(decoding: cause.prefix { $0 != 0 }, as: UTF8.self)
+            throw HTTPServer.StartError(description: text)
+        }
+        return unsafe chttpd_port(server)
+    }
+
+    private static func credentials(_ tls: TLSSettings) throws(TLSError) -> PEMCredentials {
+        guard tls.keyStore != nil else { throw TLSError("HTTPS requires ssl.keystore.location") }
+        guard tls.cipherSuites.isEmpty else {
+            throw TLSError("The HTTP server does not support ssl.cipher.suites")
+        }
+        guard tls.clientCertificate != .required || tls.trustStore != nil else {
+            throw TLSError("ssl.client.auth=required needs ssl.truststore.location")
+        }
+        return try PEMCredentials(tls)
+    }
+
+    private static var callbacks: chttpd_callbacks {
+        unsafe chttpd_callbacks(
+            opened: { context, handle in
+                let daemon = unsafe Unmanaged<HTTPDaemon>.fromOpaque(context!).takeUnretainedValue()
+                let connection = unsafe HTTPConnection(handle!, of: daemon)
+                daemon.connections[ObjectIdentifier(connection)] = connection
+                return unsafe Unmanaged.passUnretained(connection).toOpaque()
+            },
+            began: { unsafe HTTPConnection.from($0).began(target: String(cString: $1!)) },
+            received: { owner, method, bytes, size in
+                let part = unsafe UnsafeRawBufferPointer(start: bytes, count: size)
+                return unsafe HTTPConnection.from(owner).received(String(cString: method!), part)
+                    ? 1 : 0
+            },
+            read: { unsafe HTTPConnection.from($0).read(into: .init(start: $1, count: $2)) },
+            completed: { unsafe HTTPConnection.from($0).completed() },
+            closed: { unsafe HTTPConnection.from($0).closed() })
+    }
+
+    func start() {
+        Signals.blockBrokenPipesOnCurrentThread()
+        do {
+            registration = try loop.watchReading(unsafe chttpd_descriptor(server), self)
+        } catch {
+            onRejected("", "the server cannot accept connections: \(error)")
+            loopStopped()
+        }
+    }
+
+    func ready(_ readiness: Readiness) { run() }
+
+    /// Lets the library perform its I/O at `deadline`.
+    func scheduleRun(at deadline: Instant) {
+        guard registration != nil else { return }
+        if let timer { loop.cancelTimer(timer) }
+        timer = loop.scheduleTimer(at: deadline) { [weak self] in self?.run() }
+    }
+
+    private func run() {
+        guard let server = unsafe server else { return }
+        let delay = unsafe chttpd_run(server)
+        if delay >= 0 { scheduleRun(at: loop.now + .milliseconds(delay)) }
+    }
+
+    func loopStopped() {
+        guard let server = unsafe server else { return }
+        registration = nil
+        for connection in connections.values { connection.resume() }
+        unsafe chttpd_stop(server)
+        unsafe self.server = nil
+    }
+}

@@ -1,0 +1,62 @@
+public import HTTPRouting
+public import Model
+internal import Platform
+internal import Ports
+
+/// An HTTP server that passes each complete request to a handler. The handler runs on the server's own thread.
+public final class HTTPServer: Sendable {
+    /// The limits that protect a server from its clients. `HTTPServer.md` lists the effect of each.
+    public struct Limits: Hashable, Sendable {
+        public var connectionsMax = 1_024
+        /// The approximate maximum size in bytes of the request line and the headers.
+        public var headerBytesMax = 32 << 10
+        public var bodyBytesMax = 4 << 20
+        /// The maximum total size in bytes of the bodies of all current requests.
+        public var bufferedBytesMax = 64 << 20
+        /// The maximum number of unsent bytes of one streamed response.
+        public var streamBytesMax = 4 << 20
+        /// The time that a client has to send a whole request, and to read a whole response that is not streamed.
+        public var clientTimeout = Duration.seconds(30)
+        public var handlerTimeout = Duration.seconds(120)
+
+        public init() {}
+    }
+
+    /// A failure to start a server.
+    public struct StartError: Error, Hashable, Sendable, CustomStringConvertible {
+        public let description: String
+    }
+
+    /// The port that the server is bound to.
+    public let port: UInt16
+    private let loop: EpollLoop
+
+    /// Binds the port and starts to serve. The server runs until `stop` is called.
+    ///
+    /// - Parameters:
+    ///   - host: A host name or numeric address. The empty string means all IPv4 interfaces.
+    ///   - port: The port, or 0 for any free port.
+    ///   - tls: The TLS settings, or nil for plain HTTP.
+    ///   - onRejected: Receives the peer and the cause when the server itself rejects a request.
+    public init(
+        host: String, port: UInt16, tls: TLSSettings? = nil, limits: Limits = Limits(),
+        onRejected: @escaping @Sendable (_ peer: String, _ cause: String) -> Void = { _, _ in },
+        handler: @escaping HTTPHandler
+    ) throws(StartError) {
+        do {
+            loop = try EpollLoop(name: "http-server")
+            let daemon = HTTPDaemon(on: loop, limits, onRejected: onRejected, handler: handler)
+            self.port = try daemon.bind(host: host, port: port, tls: tls)
+            LoopBound(daemon, on: loop).post { $0.start() }
+            try loop.start()
+        } catch {
+            throw StartError(description: "Cannot serve HTTP on \(host):\(port): \(error).")
+        }
+    }
+
+    /// Closes the port and all connections, and waits for the thread to exit. Do not call it from a handler.
+    public func stop() {
+        loop.stop()
+        loop.join()
+    }
+}
