@@ -1,0 +1,30 @@
+internal import Glibc
+package import Ports
+
+extension LinuxFileSystem {
+    /// Returns the absolute path without symbolic links, `.` and `..`. The last component need not exist, but it must
+    /// not be a link to a missing file, because creating the file would follow that link.
+    package func canonicalPath(_ path: String) throws(FileError) -> String {
+        guard !path.utf8.contains(0) else {
+            throw FileError(Errno(EINVAL), operation: "resolve", path: path)
+        }
+        var resolved = [UInt8](repeating: 0, count: Int(PATH_MAX))
+        // SAFETY: realpath writes at most PATH_MAX bytes, including the terminator.
+        if unsafe realpath(path, &resolved) != nil {
+            return String(decoding: resolved.prefix { $0 != 0 }, as: UTF8.self)
+        }
+        let error = lastError("resolve", path)
+        var fileStatus = stat()
+        let name = String(
+            decoding: path.utf8.reversed().prefix { $0 != UInt8(ascii: "/") }.reversed(),
+            as: UTF8.self)
+        guard error.kind == .notFound, !["", ".", ".."].contains(name),
+            unsafe lstat(path, &fileStatus) != 0
+        else {
+            throw error
+        }
+        let parent = try canonicalPath(
+            String(decoding: path.utf8.dropLast(name.utf8.count), as: UTF8.self) + ".")
+        return parent == "/" ? "/\(name)" : "\(parent)/\(name)"
+    }
+}
