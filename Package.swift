@@ -71,6 +71,7 @@ let system: [Target] = [
     .target(name: "CKerberos", path: "Sources/System/CKerberos"),
     .target(name: "CMicroHTTP", path: "Sources/System/CMicroHTTP"),
     .target(name: "CPlatform", path: "Sources/System/CPlatform"),
+    .target(name: "CSQL", path: "Sources/System/CSQL"),
     .target(name: "CRE2", path: "Sources/System/CRE2", linkerSettings: [.linkedLibrary("re2")]),
     .target(
         name: "CTLS", path: "Sources/System/CTLS",
@@ -170,6 +171,7 @@ let io: [Target] = [
         "HTTPServer", in: "IO",
         uses: ["CMicroHTTP", "Bytes", "Model", "Ports", "Platform", "Networking", "HTTPRouting"],
         optimize: .buildTime),
+    module("SQLClient", in: "IO", uses: ["CSQL", "Model", "Platform"]),
     module(
         "IdentityProviders", in: "IO",
         uses: ["CKerberos", "Bytes", "Model", "Ports", "TextFormats", "Platform", "HTTPClient"],
@@ -445,6 +447,7 @@ let unitTests: [Target] = [
     tests(
         "HTTPServerTests", in: "IO",
         uses: ["Bytes", "Ports", "Platform", "HTTPRouting", "HTTPServer"]),
+    tests("SQLClientTests", in: "IO", uses: ["Platform", "SQLClient"]),
     tests(
         "IdentityProvidersTests", in: "IO", uses: ["Bytes", "Model", "Ports", "IdentityProviders"]),
     tests(
@@ -541,7 +544,8 @@ let executables: [Target] = [
 ]
 
 let targets = [
-    system, generators, core, formats, stateMachines, io, client, libraries, streams, connect, server,
+    system, generators, core, formats, stateMachines, io, client, libraries, streams, connect,
+    server,
     tools, simulation,
     executables, unitTests, projectTests,
 ]

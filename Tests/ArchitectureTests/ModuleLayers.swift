@@ -90,7 +90,10 @@ enum ModuleLayers {
         // The server, the client and the log storage use `Ports` instead, so that the simulator can run them.
         "Platform": ModuleSet(
             layers: [.tools, .executables],
-            modules: ["Networking", "HTTPClient", "HTTPServer", "IdentityProviders", "ClientSetup"]),
+            modules: [
+                "SQLClient", "Networking", "HTTPClient", "HTTPServer", "IdentityProviders",
+                "ClientSetup",
+            ]),
         "Networking": ModuleSet(
             layers: [.tools], modules: ["HTTPClient", "HTTPServer", "ClientSetup", "martlet"]),
         "HTTPClient": ModuleSet(
@@ -109,15 +112,19 @@ enum ModuleLayers {
         "CKerberos": ModuleSet(modules: ["IdentityProviders"]),
         "COpenSSL": ModuleSet(modules: ["Cryptography"]),
         "CPlatform": ModuleSet(modules: ["Platform", "Networking"]),
+        "CSQL": ModuleSet(modules: ["SQLClient"]),
         "CTLS": ModuleSet(modules: ["Networking"]),
 
         "Synchronization": ModuleSet(modules: [
+            "SQLClient",
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "Client", "ToolIO",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",
             "IdentityProviders", "MartletClient", "ConnectAPI",
         ]),
-        "Glibc": ModuleSet(modules: ["Bytes", "Platform", "Networking", "wire-generator"]),
+        "Glibc": ModuleSet(modules: [
+            "SQLClient", "Bytes", "Platform", "Networking", "wire-generator",
+        ]),
         // The generator and its plugin run only at build time.
         "FoundationEssentials": ModuleSet(modules: ["wire-generator"]),
         "Foundation": ModuleSet(modules: ["WireGeneratorPlugin"]),
@@ -138,7 +145,7 @@ enum ModuleLayers {
     /// The modules that may use `unsafe`.
     static let unsafeModules: Set<String> = [
         "Bytes", "Compression", "Patterns", "Cryptography", "Platform", "Networking", "HTTPClient",
-        "HTTPServer", "IdentityProviders",
+        "HTTPServer", "IdentityProviders", "SQLClient",
     ]
 
     /// The modules that may bypass `Sendable` checks. `LoopBound` in `Ports` relies on confinement to one event loop,

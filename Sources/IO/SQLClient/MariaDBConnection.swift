@@ -1,0 +1,220 @@
+internal import CSQL
+internal import Glibc
+internal import Model
+
+/// A connection to MariaDB or MySQL through MariaDB Connector/C. Sessions use `utf8mb4` and UTC.
+///
+/// Like the JDBC drivers, it sends parameters as escaped literals, which takes one round trip per statement.
+@safe final class MariaDBConnection: SQLConnection {
+    private static let sessionSettings: SQLStatement = """
+        SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = CONCAT_WS(',', 'STRICT_TRANS_TABLES',
+            NULLIF(TRIM(BOTH ',' FROM REPLACE(@@sql_mode, 'NO_BACKSLASH_ESCAPES', '')), ''))
+        """
+
+    // SAFETY: this object owns `handle` and `result`, and frees `result` first.
+    private var handle: UnsafeMutablePointer<MYSQL>?
+    private var result: UnsafeMutablePointer<MYSQL_RES>?
+    private let library: UnsafePointer<csql_mariadb_functions>
+    private let cancellation: SQLCancellation
+    /// A duplicate of the socket, because the library closes its own descriptor after an error.
+    private var socket: Int32 = -1
+    private var columns: [SQLColumn] = []
+    private var bitColumns: Set<Int> = []
+    private(set) var affectedRows = 0
+    var product: SQLProduct { .mariaDB }
+
+    init(_ address: SQLAddress, cancellation: SQLCancellation) throws(SQLError) {
+        if let cause = unsafe csql_load_mariadb() {
+            throw .libraryMissing(unsafe String(cString: cause), package: "libmariadb3")
+        }
+        unsafe library = csql_mariadb()
+        self.cancellation = cancellation
+        try address.tryHosts { host throws(SQLError) in try connect(to: host, address) }
+        socket = fcntl(unsafe library.pointee.mysql_get_socket(handle), F_DUPFD_CLOEXEC, 0)
+        guard socket >= 0 else {
+            throw SQLError(.transient, "The process has no free file descriptor")
+        }
+        cancellation.register(socket: socket)
+        try execute(Self.sessionSettings)
+    }
+
+    deinit {
+        if unsafe result != nil {
+            // Otherwise the library would read all remaining rows.
+            csql_shutdown(socket)
+            unsafe library.pointee.mysql_free_result(result)
+        }
+        unsafe library.pointee.mysql_close(handle)
+        cancellation.unregister(socket: socket)
+        if socket >= 0 { close(socket) }
+    }
+
+    private func connect(to host: SQLAddress.Host, _ address: SQLAddress) throws(SQLError) {
+        unsafe library.pointee.mysql_close(handle)
+        unsafe handle = library.pointee.mysql_init(nil)
+        guard unsafe handle != nil else {
+            throw SQLError(.transient, "The client library is out of memory")
+        }
+        func set(_ option: mysql_option, _ value: some BitwiseCopyable) {
+            _ = unsafe withUnsafePointer(to: value) {
+                unsafe library.pointee.mysql_options(handle, option, $0)
+            }
+        }
+        func seconds(_ duration: Duration) -> UInt32 {
+            UInt32(min(max(duration.inMilliseconds / 1_000, 1), 1_000_000))
+        }
+        set(MYSQL_OPT_PROTOCOL, MYSQL_PROTOCOL_TCP.rawValue)
+        set(MYSQL_OPT_CONNECT_TIMEOUT, seconds(address.connectTimeout))
+        set(MYSQL_OPT_READ_TIMEOUT, seconds(address.timeout))
+        set(MYSQL_OPT_WRITE_TIMEOUT, seconds(address.timeout))
+        // Otherwise the server could request any file of this machine.
+        set(MYSQL_OPT_LOCAL_INFILE, UInt32(0))
+        var texts: [(mysql_option, String?)] = [(MYSQL_SET_CHARSET_NAME, "utf8mb4")]
+        let verifies = address.tlsMode == .verifyCA || address.tlsMode == .verifyFull
+        if address.tlsMode != .disable {
+            set(MYSQL_OPT_SSL_ENFORCE, true)
+            // The library cannot verify a certificate without its host name, so verify-ca is as strict as verify-full.
+            set(MYSQL_OPT_SSL_VERIFY_SERVER_CERT, verifies)
+            texts += [
+                (MYSQL_OPT_SSL_CA, address.trustedCertificates),
+                (MYSQL_OPT_SSL_CERT, address.clientCertificate),
+                (MYSQL_OPT_SSL_KEY, address.clientKey),
+                (MARIADB_OPT_TLS_PASSPHRASE, address.clientKeyPassword),
+            ]
+        }
+        for case (let option, let text?) in texts {
+            _ = unsafe library.pointee.mysql_options(handle, option, text)
+        }
+        let connected = unsafe library.pointee.mysql_real_connect(
+            handle, host.name, address.user ?? "", address.password ?? "", address.database,
+            UInt32(host.port), nil,
+            UInt(CLIENT_FOUND_ROWS))
+        guard unsafe connected != nil else { throw failure() }
+        if verifies || address.tlsMode == .require,
+            unsafe library.pointee.mysql_get_ssl_cipher(handle) == nil
+        {
+            throw SQLError(.tls, "The URL requires TLS, but the server does not support it")
+        }
+    }
+
+    func start(_ statement: SQLStatement) throws(SQLError) -> [SQLColumn] {
+        while try nextRow() != nil {}
+        guard !cancellation.isCancelled else { throw .cancelled }
+        let text = try statement.text { index throws(SQLError) in
+            try literal(statement.parameters[index])
+        }
+        guard unsafe library.pointee.mysql_real_query(handle, text, UInt(text.utf8.count)) == 0
+        else {
+            throw failure()
+        }
+        let count = Int(unsafe library.pointee.mysql_field_count(handle))
+        guard count > 0 else {
+            affectedRows = Int(clamping: unsafe library.pointee.mysql_affected_rows(handle))
+            return []
+        }
+        unsafe result = library.pointee.mysql_use_result(handle)
+        guard unsafe result != nil, let fields = unsafe library.pointee.mysql_fetch_fields(result)
+        else {
+            throw failure()
+        }
+        columns = (0..<count).map {
+            unsafe SQLColumn(
+                name: String(nullable: fields[$0].name), kind: Self.kind(of: fields[$0]))
+        }
+        bitColumns = Set((0..<count).filter { unsafe fields[$0].type == MYSQL_TYPE_BIT })
+        return columns
+    }
+
+    func nextRow() throws(SQLError) -> [SQLValue]? {
+        guard unsafe result != nil else { return nil }
+        guard let row = unsafe library.pointee.mysql_fetch_row(result),
+            let lengths = unsafe library.pointee.mysql_fetch_lengths(result)
+        else {
+            let error = unsafe library.pointee.mysql_errno(handle) == 0 ? nil : failure()
+            unsafe library.pointee.mysql_free_result(result)
+            unsafe result = nil
+            if let error { throw error }
+            return nil
+        }
+        return columns.indices.map { index in
+            guard let start = unsafe row[index] else { return .null }
+            let bytes = unsafe UnsafeRawBufferPointer(start: start, count: Int(lengths[index]))
+            if columns[index].kind == .bytes { return .bytes(unsafe Array(bytes)) }
+            if bitColumns.contains(index) { return .integer(unsafe bytes.first == 0 ? 0 : 1) }
+            return .text(unsafe String(decoding: bytes, as: UTF8.self))
+        }
+    }
+
+    private func literal(_ value: SQLValue) throws(SQLError) -> String {
+        switch value {
+        case .null: return "NULL"
+        case .integer(let number): return String(number)
+        case .double(let number):
+            guard number.isFinite else {
+                throw SQLError(.data, "MariaDB cannot store the number \(number)")
+            }
+            return String(number)
+        case .text(let text): return product.literal(text)
+        case .bytes(let bytes): return "x'\(bytes.hexadecimal)'"
+        }
+    }
+
+    private static func kind(of field: MYSQL_FIELD) -> SQLColumn.Kind {
+        let isUnsigned = unsafe field.flags & UInt32(UNSIGNED_FLAG) != 0
+        let (length, scale) = unsafe (Int(clamping: field.length), Int(field.decimals))
+        // Character set 63 is `binary`. The length of a decimal includes its sign and its point.
+        return switch unsafe field.type {
+        case MYSQL_TYPE_TINY: isUnsigned ? .int16 : .int8
+        case MYSQL_TYPE_SHORT, MYSQL_TYPE_YEAR: isUnsigned ? .int32 : .int16
+        case MYSQL_TYPE_INT24: .int32
+        case MYSQL_TYPE_LONG: isUnsigned ? .int64 : .int32
+        case MYSQL_TYPE_LONGLONG: .int64
+        case MYSQL_TYPE_FLOAT: .float
+        case MYSQL_TYPE_DOUBLE: .double
+        case MYSQL_TYPE_DECIMAL, MYSQL_TYPE_NEWDECIMAL:
+            .decimal(precision: length - (scale > 0 ? 1 : 0) - (isUnsigned ? 0 : 1), scale: scale)
+        case MYSQL_TYPE_BIT: length == 1 ? .boolean : .bytes
+        case MYSQL_TYPE_DATE: .date
+        case MYSQL_TYPE_TIME: .time
+        case MYSQL_TYPE_DATETIME: .timestamp
+        case MYSQL_TYPE_TIMESTAMP: .zonedTimestamp
+        case MYSQL_TYPE_JSON: .text
+        default: unsafe field.charsetnr == 63 ? .bytes : .text
+        }
+    }
+
+    private func failure() -> SQLError {
+        guard !cancellation.isCancelled else { return .cancelled }
+        let message = unsafe String(nullable: library.pointee.mysql_error(handle))
+        let state = unsafe String(nullable: library.pointee.mysql_sqlstate(handle))
+        // These errors have the general SQLSTATE HY000 or 42000, so only their numbers identify them.
+        let kind: SQLError.Kind? =
+            switch unsafe library.pointee.mysql_errno(handle) {
+            case 1927, 2002, 2003, 2005, 2006, 2013, 2055: .connection
+            case 2026: .tls
+            case 1130, 2059, 2061: .authentication
+            case 1044, 1142, 1143, 1227: .permission
+            case 1049: .configuration
+            case 1021, 1114, 1205, 1290, 1836: .transient
+            case 1317, 1969: .timedOut
+            case 1265, 1364, 1366: .data
+            default: nil
+            }
+        return kind.map { SQLError($0, message, sqlState: state) }
+            ?? SQLError(sqlState: state, message: message)
+    }
+}
+
+extension [UInt8] {
+    /// The bytes as lowercase hexadecimal digits.
+    public var hexadecimal: String {
+        var digits: [UInt8] = []
+        digits.reserveCapacity(count * 2)
+        func append(_ nibble: UInt8) { digits.append(nibble + (nibble < 10 ? 48 : 87)) }
+        for byte in self {
+            append(byte >> 4)
+            append(byte & 15)
+        }
+        return String(decoding: digits, as: UTF8.self)
+    }
+}

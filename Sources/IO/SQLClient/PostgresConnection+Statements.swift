@@ -1,0 +1,155 @@
+internal import CSQL
+internal import Model
+internal import Platform
+
+extension PostgresConnection {
+    /// A result of libpq, copied into Swift values.
+    enum Result {
+        case row([SQLValue])
+        case completed
+        case copyStarted
+    }
+
+    public func start(_ statement: SQLStatement) throws(SQLError) -> [SQLColumn] {
+        try discardResults()
+        let text = try statement.text { "$\($0 + 1)" }
+        var (values, formats): ([[UInt8]?], [Int32]) = ([], [])
+        for parameter in statement.parameters {
+            if case .bytes(let bytes) = parameter {
+                values.append(bytes)
+                formats.append(1)
+                continue
+            }
+            let bytes = parameter.text.map { Array($0.utf8) }
+            guard bytes?.contains(0) != true else {
+                throw SQLError(.data, "PostgreSQL cannot store the character U+0000 in text")
+            }
+            values.append(bytes)
+            formats.append(0)
+        }
+        let lengths = values.map { Int32(clamping: $0?.count ?? 0) }
+        let status = unsafe withCStrings(values) {
+            unsafe pq.pointee.PQsendQueryParams(
+                handle, text, Int32(clamping: values.count), nil, $0, lengths, formats, 0)
+        }
+        return try begin(sendStatus: status)
+    }
+
+    /// Starts statements with the simple query protocol, which replication connections require.
+    public func startScript(_ script: String) throws(SQLError) {
+        try discardResults()
+        _ = try begin(sendStatus: unsafe pq.pointee.PQsendQuery(handle, script))
+    }
+
+    /// Runs statements with the simple query protocol and discards their results.
+    public func executeScript(_ script: String) throws(SQLError) {
+        try startScript(script)
+        try discardResults()
+    }
+
+    public func nextRow() throws(SQLError) -> [SQLValue]? {
+        if let row = firstRow.take() { return row }
+        var columns: [SQLColumn]? = nil
+        while let result = try nextResult(columns: &columns) {
+            switch result {
+            case .row(let row): return row
+            case .completed: continue
+            case .copyStarted:
+                close()
+                throw SQLError(.statement, "A COPY statement cannot be read as rows")
+            }
+        }
+        return nil
+    }
+
+    func discardResults() throws(SQLError) { while try nextRow() != nil {} }
+
+    private func begin(sendStatus: Int32) throws(SQLError) -> [SQLColumn] {
+        guard sendStatus == 1 else { throw connectionFailure() }
+        isBusy = true
+        _ = unsafe pq.pointee.PQsetSingleRowMode(handle)
+        try flush()
+        var columns: [SQLColumn]? = []
+        if case .row(let row) = try nextResult(columns: &columns) { firstRow = row }
+        return columns ?? []
+    }
+
+    /// Returns the next result, or nil after the last. Unless `columns` is nil, it receives the result's columns.
+    private func nextResult(columns: inout [SQLColumn]?) throws(SQLError) -> Result? {
+        guard isBusy else { return nil }
+        guard unsafe handle != nil else { throw .closed }
+        let deadline = SystemClock.monotonic() + timeout
+        while unsafe pq.pointee.PQisBusy(handle) == 1 { try exchange(until: deadline) }
+        guard let result = unsafe pq.pointee.PQgetResult(handle) else {
+            isBusy = false
+            return nil
+        }
+        defer { unsafe pq.pointee.PQclear(result) }
+        let indices = unsafe 0..<pq.pointee.PQnfields(result)
+        switch unsafe pq.pointee.PQresultStatus(result) {
+        case PGRES_COPY_OUT, PGRES_COPY_BOTH, PGRES_COPY_IN: return .copyStarted
+        case PGRES_FATAL_ERROR, PGRES_BAD_RESPONSE:
+            let error = unsafe error(in: result)
+            // The end of the statement follows. If the connection fails first, the next statement reports that.
+            if error.kind == .connection { close() } else { try? discardResults() }
+            throw error
+        case let status:
+            if columns != nil { columns = indices.map { unsafe column($0, of: result) } }
+            if status == PGRES_SINGLE_TUPLE {
+                return .row(indices.map { unsafe value($0, of: result) })
+            }
+            affectedRows = Int(unsafe String(nullable: pq.pointee.PQcmdTuples(result))) ?? 0
+            return .completed
+        }
+    }
+
+    private func value(_ index: Int32, of result: OpaquePointer) -> SQLValue {
+        guard unsafe pq.pointee.PQgetisnull(result, 0, index) == 0 else { return .null }
+        let bytes = unsafe UnsafeRawBufferPointer(
+            start: pq.pointee.PQgetvalue(result, 0, index),
+            count: Int(pq.pointee.PQgetlength(result, 0, index)))
+        return .text(unsafe String(decoding: bytes, as: UTF8.self))
+    }
+
+    private func column(_ index: Int32, of result: OpaquePointer) -> SQLColumn {
+        let modifier = Int(unsafe pq.pointee.PQfmod(result, index)) - 4
+        // The numbers are the fixed OIDs of the built-in types.
+        let kind: SQLColumn.Kind =
+            switch unsafe pq.pointee.PQftype(result, index) {
+            case 16: .boolean
+            case 17: .bytes
+            case 21: .int16
+            case 23: .int32
+            case 20, 26: .int64
+            case 700: .float
+            case 701: .double
+            case 1082: .date
+            case 1083: .time
+            case 1114: .timestamp
+            case 1184: .zonedTimestamp
+            case 1700 where modifier < 0: .decimal(precision: 0, scale: 0)
+            case 1700:
+                .decimal(precision: modifier >> 16, scale: ((modifier & 0x7FF) ^ 0x400) - 0x400)
+            default: .text
+            }
+        return SQLColumn(
+            name: unsafe String(nullable: pq.pointee.PQfname(result, index)), kind: kind)
+    }
+
+    private func error(in result: OpaquePointer) -> SQLError {
+        func field(_ code: Unicode.Scalar) -> String? {
+            unsafe pq.pointee.PQresultErrorField(result, Int32(code.value)).map {
+                unsafe String(cString: $0)
+            }
+        }
+        // The fields are C for the SQLSTATE, M for the message, D for the detail and H for the hint.
+        guard let state = field("C") else {
+            return SQLError(
+                postgresConnectionMessage: unsafe String(
+                    nullable: pq.pointee.PQresultErrorMessage(result)))
+        }
+        // The detail of a constraint violation contains the row, which does not belong in a log.
+        let parts = [field("M"), state.hasPrefix("23") ? nil : field("D"), field("H")]
+        return SQLError(sqlState: state, message: parts.compactMap { $0 }.joined(separator: ": "))
+    }
+}

@@ -1,0 +1,155 @@
+extension SQLAddress {
+    /// Parses a URL that starts with `jdbc:postgresql:`, `jdbc:mariadb:`, `jdbc:mysql:` or `jdbc:sqlite:`.
+    ///
+    /// An error never repeats the URL, which may contain a password. A parameter that requests protection that this
+    /// module cannot give, such as a Java trust store, is an error.
+    ///
+    /// - Parameter properties: further parameters. Those in the URL take precedence.
+    public init(jdbcURL url: String, properties: [String: String] = [:]) throws(SQLError) {
+        let parts = url.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
+        let products: [String: SQLProduct] = [
+            "postgresql": .postgres, "mariadb": .mariaDB, "mysql": .mariaDB, "sqlite": .sqlite,
+        ]
+        guard parts.count == 3, parts[0] == "jdbc", let product = products[parts[1].lowercased()]
+        else {
+            throw Self.invalid(
+                "it must start with jdbc:postgresql:, jdbc:mariadb:, jdbc:mysql: or jdbc:sqlite:")
+        }
+        let location = parts[2].prefix { $0 != "?" }
+        self.init(product: product, hosts: [], database: String(location))
+        if product == .sqlite {
+            if location.hasPrefix("file:") { database = try Self.decode(location.dropFirst(5)) }
+            guard !database.isEmpty else { throw Self.invalid("it names no file") }
+        } else {
+            try setLocation(location)
+        }
+        var parameters: [String: String] = [:]
+        for (name, value) in properties.sorted(by: <) { parameters[name.lowercased()] = value }
+        for pair in parts[2].dropFirst(location.count + 1).split(separator: "&") {
+            let name = pair.prefix { $0 != "=" }
+            parameters[name.lowercased()] = try Self.decode(pair.dropFirst(name.count + 1))
+        }
+        try apply(&parameters)
+        ignoredParameters = parameters.keys.sorted()
+        let protections = [
+            "truststore", "keystore", "certificatekey", "sslhostnameverifier", "sslfactory",
+        ]
+        if let name = ignoredParameters.first(where: { name in
+            protections.contains { name.includes($0) }
+        }) {
+            throw Self.invalid(
+                "the parameter \(name) needs Java. Use PEM files with sslrootcert, sslcert and sslkey"
+            )
+        }
+    }
+
+    private static func invalid(_ reason: String) -> SQLError {
+        SQLError(.configuration, "The JDBC URL is invalid: \(reason)")
+    }
+
+    private mutating func setLocation(_ location: Substring) throws(SQLError) {
+        let defaultPort: UInt16 = product == .postgres ? 5432 : 3306
+        var authority: Substring = ""
+        if location.hasPrefix("//") {
+            authority = location.dropFirst(2).prefix { $0 != "/" }
+            database = try Self.decode(location.dropFirst(authority.count + 3))
+        } else if product == .mariaDB {
+            throw Self.invalid("it must have the form jdbc:mariadb://HOST:PORT/DATABASE")
+        }
+        guard !authority.contains("@") else {
+            throw Self.invalid("credentials belong in the parameters user and password")
+        }
+        for host in authority.split(separator: ",", omittingEmptySubsequences: false) {
+            let isIPv6 = host.hasPrefix("[")
+            let name = isIPv6 ? host.dropFirst().prefix { $0 != "]" } : host.prefix { $0 != ":" }
+            let rest = host.dropFirst(name.count + (isIPv6 ? 2 : 0))
+            guard let port = rest.isEmpty ? defaultPort : UInt16(rest.dropFirst()), port > 0 else {
+                throw Self.invalid("a port is not a number from 1 to 65535")
+            }
+            hosts.append(Host(name: name.isEmpty ? "localhost" : String(name), port: port))
+        }
+    }
+
+    /// Applies the known parameters and removes them.
+    private mutating func apply(_ parameters: inout [String: String]) throws(SQLError) {
+        user = parameters.removeValue(forKey: "user")
+        password = parameters.removeValue(forKey: "password")
+        trustedCertificates =
+            parameters.removeValue(forKey: "sslrootcert")
+            ?? parameters.removeValue(forKey: "serversslcert")
+        clientCertificate = parameters.removeValue(forKey: "sslcert")
+        clientKey = parameters.removeValue(forKey: "sslkey")
+        clientKeyPassword = parameters.removeValue(forKey: "sslpassword")
+        tlsMode = try Self.tlsMode(&parameters)
+        for (name, path) in [
+            ("connecttimeout", \Self.connectTimeout), ("sockettimeout", \Self.timeout),
+        ] {
+            guard let text = parameters.removeValue(forKey: name) else { continue }
+            guard let count = Int32(text), count >= 0 else {
+                throw Self.invalid("\(name) is not a positive number")
+            }
+            // JDBC's 0 means no limit, for which the default limit applies here.
+            if count > 0 {
+                self[keyPath: path] = product == .postgres ? .seconds(count) : .milliseconds(count)
+            }
+        }
+        guard product == .postgres else { return }
+        searchPath = parameters.removeValue(forKey: "currentschema")
+        let keywords = [
+            "applicationname": "application_name", "options": "options", "gssencmode": "gssencmode",
+            "channelbinding": "channel_binding",
+        ]
+        for (name, keyword) in keywords {
+            postgresOptions[keyword] = parameters.removeValue(forKey: name)
+        }
+        let targets = ["primary": "read-write", "master": "read-write", "secondary": "read-only"]
+        if let target = parameters["targetservertype"].flatMap({ targets[$0] }) {
+            postgresOptions["target_session_attrs"] = target
+            parameters["targetservertype"] = nil
+        }
+    }
+
+    private static func tlsMode(_ parameters: inout [String: String]) throws(SQLError) -> TLSMode {
+        func take(_ name: String) -> String? { parameters.removeValue(forKey: name)?.lowercased() }
+        var trustsAny = [
+            take("trustservercertificate") == "true", take("verifyservercertificate") == "false",
+        ]
+        if parameters["sslfactory"] == "org.postgresql.ssl.NonValidatingFactory" {
+            trustsAny.append(take("sslfactory") != nil)
+        }
+        let switches = [take("ssl"), take("usessl"), take("requiressl")]
+        if let name = take("sslmode") {
+            let synonyms: [String: TLSMode] = [
+                "disabled": .disable, "preferred": .prefer, "required": .require, "trust": .require,
+                "verify_ca": .verifyCA, "verify_identity": .verifyFull,
+            ]
+            guard let mode = TLSMode(rawValue: name) ?? synonyms[name] else {
+                throw invalid(
+                    "sslmode must be disable, allow, prefer, require, verify-ca or verify-full")
+            }
+            return mode
+        }
+        guard switches.contains("true") || switches.contains("") else {
+            return switches[1] == "false" ? .disable : .prefer
+        }
+        return trustsAny.contains(true) ? .require : .verifyFull
+    }
+
+    /// Decodes percent escapes.
+    private static func decode(_ text: Substring) throws(SQLError) -> String {
+        var bytes: [UInt8] = []
+        var rest = Array(text.utf8)[...]
+        while var byte = rest.popFirst() {
+            if byte == UInt8(ascii: "%") {
+                let digits = String(decoding: rest.prefix(2), as: UTF8.self)
+                guard rest.count >= 2, let value = UInt8(digits, radix: 16), value != 0 else {
+                    throw invalid("a percent sign is not followed by two hexadecimal digits")
+                }
+                byte = value
+                rest = rest.dropFirst(2)
+            }
+            bytes.append(byte)
+        }
+        return String(decoding: bytes, as: UTF8.self)
+    }
+}

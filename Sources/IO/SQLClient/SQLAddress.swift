@@ -1,0 +1,70 @@
+/// The location of a database and the settings of connections to it.
+public struct SQLAddress: Sendable {
+    public struct Host: Equatable, Sendable {
+        public var name: String
+        public var port: UInt16
+
+        public init(name: String, port: UInt16) {
+            self.name = name
+            self.port = port
+        }
+    }
+
+    /// The protection of a connection, with libpq's names and meanings.
+    public enum TLSMode: String, CaseIterable, Sendable {
+        case disable, allow, prefer, require
+        case verifyCA = "verify-ca"
+        case verifyFull = "verify-full"
+    }
+
+    public var product: SQLProduct
+    /// The servers, which are tried in order. It is empty for SQLite.
+    public var hosts: [Host]
+    /// The database's name, or for SQLite the path of its file.
+    public var database: String
+    public var user: String?
+    public var password: String?
+    public var tlsMode = TLSMode.prefer
+    /// The path of the PEM file with the trusted certificates.
+    public var trustedCertificates: String?
+    /// The path of the PEM file with the client's certificate.
+    public var clientCertificate: String?
+    /// The path of the file with the client's key.
+    public var clientKey: String?
+    public var clientKeyPassword: String?
+    /// The limit for connecting to one host.
+    public var connectTimeout = Duration.seconds(10)
+    /// The limit for each wait for the server, or in SQLite for a lock or the next row.
+    public var timeout = Duration.seconds(600)
+    /// Further libpq keywords, such as `application_name`.
+    public var postgresOptions: [String: String] = [:]
+    /// PostgreSQL's `search_path`.
+    public var searchPath: String?
+    /// The URL's parameters that have no effect, so that the caller can log them.
+    public var ignoredParameters: [String] = []
+
+    public init(product: SQLProduct, hosts: [Host], database: String) {
+        self.product = product
+        self.hosts = hosts
+        self.database = database
+    }
+
+    /// Opens a connection.
+    public func connect(cancellation: SQLCancellation) throws(SQLError) -> any SQLConnection {
+        switch product {
+        case .postgres: try PostgresConnection(self, cancellation: cancellation)
+        case .mariaDB: try MariaDBConnection(self, cancellation: cancellation)
+        case .sqlite: try SQLiteConnection(self, cancellation: cancellation)
+        }
+    }
+
+    /// Calls `connect` for each host until one call succeeds or fails with an error that is not retriable.
+    func tryHosts(_ connect: (Host) throws(SQLError) -> Void) throws(SQLError) {
+        var failure = SQLError(.configuration, "The database address has no host")
+        for host in hosts {
+            do { return try connect(host) } catch { failure = error }
+            guard failure.isRetriable else { break }
+        }
+        throw failure
+    }
+}
