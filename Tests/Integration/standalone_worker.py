@@ -1,0 +1,166 @@
+"""A standalone Connect worker, either Martlet's or Apache Kafka's, and a reader for the topics that it writes."""
+
+import json
+import os
+import subprocess
+import tempfile
+import time
+import unittest
+import urllib.error
+import urllib.request
+
+from confluent_kafka import Consumer, TopicPartition
+
+from cluster import BINARY, Cluster
+from databases import eventually
+
+MARTLET = [os.environ.get("MARTLET_CONNECT_BINARY", BINARY), "connect-standalone"]
+
+
+class StandaloneWorker:
+    def __init__(self, cluster, directory, port, command=None, **properties):
+        self.command, self.port, self.process = command or MARTLET, port, None
+        self.config = os.path.join(directory, f"worker-{port}.properties")
+        self.log_path = os.path.join(directory, f"worker-{port}.log")
+        converter = "org.apache.kafka.connect.json.JsonConverter"
+        settings = {"bootstrap.servers": cluster.bootstrap, "listeners": f"http://127.0.0.1:{port}",
+                    "key.converter": converter, "value.converter": converter, "offset.flush.interval.ms": 300,
+                    "offset.storage.file.filename": os.path.join(directory, "offsets"),
+                    **{name.replace("_", "."): value for name, value in properties.items()}}
+        with open(self.config, "w") as file:
+            file.writelines(f"{name}={value}\n" for name, value in settings.items())
+
+    def start(self):
+        with open(self.log_path, "a") as log:
+            self.process = subprocess.Popen([*self.command, self.config], stdout=log, stderr=log)
+        eventually(self.is_ready, "the worker to start", timeout=600)
+        return self
+
+    def is_ready(self):
+        assert self.process.poll() is None, f"the worker exited\n{self.log()[-3000:]}"
+        try:
+            return self.request("GET", "/health")[0] == 200
+        except (OSError, ValueError):
+            return False
+
+    def log(self):
+        with open(self.log_path, errors="replace") as file:
+            return file.read()
+
+    def kill(self):
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+
+    def terminate(self):
+        self.process.terminate()
+        return self.process.wait(120)
+
+    def request(self, method, path, body=None):
+        """Returns the status and the parsed body of the response."""
+        request = urllib.request.Request(f"http://127.0.0.1:{self.port}{path}", method=method,
+                                         data=None if body is None else json.dumps(body).encode(),
+                                         headers={"Content-Type": "application/json"})
+        try:
+            response = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=180)
+        except urllib.error.HTTPError as error:
+            response = error
+        with response:
+            return response.status, json.loads(response.read() or "null")
+
+    def create(self, name, config):
+        status, body = self.request("PUT", f"/connectors/{name}/config", config)
+        assert status in (200, 201), body
+
+    def delete(self, name):
+        self.request("DELETE", f"/connectors/{name}")
+
+    def offset(self, name):
+        """Returns the committed offset of the connector's first source partition, or an empty dictionary."""
+        offsets = self.request("GET", f"/connectors/{name}/offsets")[1].get("offsets")
+        return offsets[0]["offset"] if offsets else {}
+
+    def failure(self, name):
+        """Returns the error of the connector or its first failed task, or None."""
+        status = self.request("GET", f"/connectors/{name}/status")[1]
+        parts = [status.get("connector", {}), *status.get("tasks", [])]
+        return next((part["trace"] for part in parts if part.get("trace")), None)
+
+    def wait(self, name, condition, what, timeout=180):
+        """Waits for a condition, and fails early if the connector fails."""
+        def check():
+            result = condition()
+            failure = None if result else self.failure(name)
+            assert not failure, failure[:3000]
+            return result
+        return eventually(check, lambda: f"{what}\n{self.log()[-2000:]}", timeout)
+
+
+class TopicReader:
+    """Reads partition 0 of topics from the beginning, and keeps the committed records in `records` by topic."""
+
+    def __init__(self, cluster):
+        self.consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "reader",
+                                  "enable.auto.commit": False, "fetch.wait.max.ms": 50, "log_level": 0})
+        self.bootstrap, self.records = cluster.bootstrap, {}
+
+    def close(self):
+        self.consumer.close()
+
+    def topics(self, prefix):
+        return sorted(name for name in self.consumer.list_topics(timeout=60).topics if name.startswith(prefix))
+
+    def read(self, topic):
+        """Returns all records that the topic has now."""
+        records = self.records.setdefault(topic, [])
+        if topic not in self.topics(topic):
+            return records
+        position = records[-1].offset() + 1 if records else 0
+        _, end = self.consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=60)
+        if position < end:
+            self.consumer.assign([TopicPartition(topic, 0, position)])
+            deadline = time.monotonic() + 120
+            while self.consumer.position([TopicPartition(topic, 0)])[0].offset < end:
+                assert time.monotonic() < deadline, f"cannot read {topic} up to offset {end}"
+                records += [record for record in self.consumer.consume(10_000, 0.05) if not record.error()]
+            self.consumer.unassign()
+        return records
+
+    def payloads(self, topic):
+        """Returns the values without their schemas. A tombstone is None."""
+        return [record.value() and json.loads(record.value())["payload"] for record in self.read(topic)]
+
+
+class WorkerTestCase(unittest.TestCase):
+    """A test case whose tests share one broker, one worker and a directory for files."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(1)
+        cls.addClassCleanup(cls.cluster.stop)
+        cls.cluster.start(timeout=120)
+        cls.directory = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="martlet-connect-"))
+        cls.reader = TopicReader(cls.cluster)
+        cls.addClassCleanup(cls.reader.close)
+        cls.worker = cls.make_worker()
+        cls.addClassCleanup(cls.worker.kill)
+        cls.worker.start()
+
+    @classmethod
+    def make_worker(cls):
+        return StandaloneWorker(cls.cluster, cls.directory, cls.cluster.port_base + 60,
+                                file_connector_directories=cls.directory)
+
+    @classmethod
+    def start_database(cls, kind, **settings):
+        server = kind(cls.cluster.port_base + 50, **settings)
+        cls.addClassCleanup(server.stop)
+        return server
+
+    def create(self, name, config):
+        self.addCleanup(self.worker.delete, name)
+        self.worker.create(name, config)
+
+    def restart_worker(self):
+        self.worker.kill()
+        self.worker.start()
