@@ -4,8 +4,8 @@ internal import CZlib
 /// The gzip codec (RFC 1952), implemented with zlib. As in Java, concatenated members are read as one stream.
 enum Gzip {
     /// zlib's window size parameter: a 15-bit window, plus 16 to select the gzip format.
-    private static let windowBits: Int32 = 15 + 16
-    private static let memoryLevel: Int32 = 8
+    static let windowBits: Int32 = 15 + 16
+    static let memoryLevel: Int32 = 8
 
     static func compress(_ bytes: SharedBytes, level: Int) throws(CompressionError) -> SharedBytes {
         try unsafe bytes.withUnsafeBytes { input throws(CompressionError) in
