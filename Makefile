@@ -20,7 +20,7 @@ RELEASE_CPU_SECONDS := 510
 LIBRARIES := build-essential curl pkg-config zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libre2-dev \
 	libssl-dev libedit-dev libpcre2-dev libkrb5-dev libcurl4-openssl-dev libmicrohttpd-dev \
 	libpq-dev libmariadb-dev libsqlite3-dev
-PACKAGES = $(LIBRARIES) openssl kcat python3 python3-venv librdkafka-dev valgrind default-jdk-headless golang-go \
+PACKAGES = $(LIBRARIES) tzdata openssl kcat python3 python3-venv librdkafka-dev valgrind default-jdk-headless golang-go \
 	krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit postgresql mariadb-server \
 	iproute2 golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev
 PYTHON := .venv/bin/python

@@ -226,7 +226,32 @@ let streams: [Target] = [
 ]
 
 let connect: [Target] = [
-    module("ConnectAPI", in: "Connect", uses: ["TextFormats"], optimize: .speed)
+    module("ConnectAPI", in: "Connect", uses: ["TextFormats"], optimize: .speed),
+    module(
+        "ConnectTime", in: "Connect",
+        uses: ["ConnectAPI", "Model", "Platform", "Ports", "TextFormats"]),
+    module(
+        "ConnectConverters", in: "Connect",
+        uses: ["Bytes", "ConnectAPI", "ConnectTime", "Model", "TextFormats"], optimize: .speed),
+    module(
+        "ConnectTransforms", in: "Connect",
+        uses: ["ConnectAPI", "ConnectConverters", "ConnectTime", "Patterns"]),
+    module(
+        "ConnectFiles", in: "Connect",
+        uses: ["Bytes", "ConnectAPI", "ConnectConverters", "Platform", "Ports"],
+        optimize: .buildTime),
+    module(
+        "ConnectHTTP", in: "Connect",
+        uses: [
+            "Bytes", "Configuration", "ConnectAPI", "ConnectConverters", "HTTPClient",
+            "HTTPRouting", "Model", "Platform", "Ports",
+        ]),
+    module(
+        "ConnectS3", in: "Connect",
+        uses: [
+            "Bytes", "Compression", "ConnectAPI", "ConnectConverters", "ConnectHTTP", "ConnectTime",
+            "Cryptography", "HTTPRouting", "Platform", "Ports", "TextFormats",
+        ]),
 ]
 
 let server: [Target] = [
@@ -463,6 +488,12 @@ let unitTests: [Target] = [
         "StreamsDSLTests", in: "Streams",
         uses: [
             "Serialization", "StreamsState", "StreamsCore", "StreamsDSL", "MartletStreamsTesting",
+        ]),
+    tests(
+        "ConnectPluginTests", in: "Connect",
+        uses: [
+            "ConnectAPI", "ConnectConverters", "ConnectTime", "ConnectTransforms", "Platform",
+            "TextFormats",
         ]),
     tests(
         "BrokerTests", in: "Server",

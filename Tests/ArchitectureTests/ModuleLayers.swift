@@ -91,13 +91,15 @@ enum ModuleLayers {
         "Platform": ModuleSet(
             layers: [.tools, .executables],
             modules: [
+                "ConnectTime", "ConnectFiles", "ConnectHTTP", "ConnectS3",
                 "SQLClient", "Networking", "HTTPClient", "HTTPServer", "IdentityProviders",
                 "ClientSetup",
             ]),
         "Networking": ModuleSet(
             layers: [.tools], modules: ["HTTPClient", "HTTPServer", "ClientSetup", "martlet"]),
         "HTTPClient": ModuleSet(
-            layers: [.tools], modules: ["IdentityProviders", "ClientSetup", "martlet"]),
+            layers: [.tools],
+            modules: ["ConnectHTTP", "IdentityProviders", "ClientSetup", "martlet"]),
         "IdentityProviders": ModuleSet(layers: [.tools], modules: ["ClientSetup", "martlet"]),
 
         "CCRC": ModuleSet(modules: ["Bytes"]),
@@ -120,7 +122,7 @@ enum ModuleLayers {
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "Client", "ToolIO",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",
-            "IdentityProviders", "MartletClient", "ConnectAPI",
+            "IdentityProviders", "MartletClient", "ConnectAPI", "ConnectFiles",
         ]),
         "Glibc": ModuleSet(modules: [
             "SQLClient", "Bytes", "Platform", "Networking", "wire-generator",

@@ -26,7 +26,7 @@ internal import CZlib
         unsafe stream.deallocate()
     }
 
-    /// Compresses `input`, which must be smaller than 4 GiB, and appends the available output. `isLast` ends the stream.
+    /// Compresses `input` (less than 4 GiB) and appends the available output. `isLast` ends the stream.
     package func compress(_ input: [UInt8], isLast: Bool, into output: inout [UInt8])
         throws(CompressionError)
     {

@@ -1,0 +1,31 @@
+public import ConnectAPI
+
+/// The built-in converters.
+public enum ConverterPlugins {
+    /// Every converter for keys and values, each also as a header converter, and `SimpleHeaderConverter`.
+    public static var all: [Plugin] {
+        let json = plugins(JSONConverter.descriptor) { config throws(ConnectError) in
+            try JSONConverter(config)
+        }
+        let text = plugins(StringConverter.descriptor) {
+            StringConverter(encoding: $0[StringConverter.encoding])
+        }
+        let binary = BinaryConverter.variants.flatMap { descriptor, schema in
+            plugins(descriptor) { _ in BinaryConverter(schema: schema) }
+        }
+        let header = Plugin(
+            SimpleHeaderConverter.descriptor, .headerConverter { _ in SimpleHeaderConverter() })
+        return json + text + binary + [header]
+    }
+
+    private static func plugins(
+        _ descriptor: PluginDescriptor,
+        make: @escaping @Sendable (Config) throws(ConnectError) -> any Converter & HeaderConverter
+    ) -> [Plugin] {
+        [
+            Plugin(descriptor, .converter { config, _ throws(ConnectError) in try make(config) }),
+            Plugin(
+                descriptor, .headerConverter { config throws(ConnectError) in try make(config) }),
+        ]
+    }
+}

@@ -1,0 +1,80 @@
+internal import Bytes
+
+/// JSON tokens with the bytes that Jackson writes. Unlike `JSONWriter`, these methods create no intermediate strings.
+extension ByteWriter {
+    @inline(__always) mutating func ascii(_ character: Unicode.Scalar) {
+        integer(UInt8(truncatingIfNeeded: character.value))
+    }
+
+    mutating func jsonInteger(_ number: Int64) {
+        if number < 0 { ascii("-") }
+        var digits = InlineArray<20, UInt8>(repeating: 0)
+        var (rest, count) = (number.magnitude, 0)
+        repeat {
+            digits[count] = UInt8(ascii: "0") &+ UInt8(truncatingIfNeeded: rest % 10)
+            rest /= 10
+            count += 1
+        } while rest > 0
+        while count > 0 {
+            count -= 1
+            integer(digits[count])
+        }
+    }
+
+    mutating func jsonString(_ text: String) {
+        ascii("\"")
+        let bytes = text.utf8.span
+        var needsEscapes = false
+        for index in bytes.indices {
+            let byte = bytes[index]
+            if byte < 0x20 || byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\")
+                || byte >= 0xF0
+            {
+                needsEscapes = true
+                break
+            }
+        }
+        if needsEscapes { escaped(bytes) } else { utf8(text) }
+        ascii("\"")
+    }
+
+    mutating func jsonBase64(_ bytes: [UInt8]) {
+        ascii("\"")
+        utf8(SharedBytes(bytes).base64)
+        ascii("\"")
+    }
+
+    private mutating func escaped(_ bytes: Span<UInt8>) {
+        var index = 0
+        while index < bytes.count {
+            let byte = bytes[index]
+            index += 1
+            switch byte {
+            case UInt8(ascii: "\""): utf8("\\\"")
+            case UInt8(ascii: "\\"): utf8("\\\\")
+            case 0x08: utf8("\\b")
+            case 0x09: utf8("\\t")
+            case 0x0A: utf8("\\n")
+            case 0x0C: utf8("\\f")
+            case 0x0D: utf8("\\r")
+            case 0..<0x20: unicodeEscape(UInt32(byte))
+            case 0xF0...:
+                // Jackson escapes a character outside the Basic Multilingual Plane as a surrogate pair.
+                var scalar = UInt32(byte & 0x07)
+                for next in index..<index + 3 { scalar = scalar << 6 | UInt32(bytes[next] & 0x3F) }
+                index += 3
+                unicodeEscape(0xD800 + (scalar - 0x10000) >> 10)
+                unicodeEscape(0xDC00 + scalar & 0x3FF)
+            default: integer(byte)
+            }
+        }
+    }
+
+    private mutating func unicodeEscape(_ unit: UInt32) {
+        utf8("\\u")
+        for shift in stride(from: 12, through: 0, by: -4) {
+            let digit = UInt8(unit >> shift & 0xF)
+            integer(digit < 10 ? UInt8(ascii: "0") + digit : UInt8(ascii: "A") + digit - 10)
+        }
+    }
+}

@@ -1,0 +1,125 @@
+internal import Bytes
+public import ConnectAPI
+internal import TextFormats
+
+/// The converter for JSON, with or without an envelope that holds the schema. It is Kafka's `JsonConverter`.
+public final class JSONConverter: Converter, HeaderConverter {
+    /// The encoding of decimals (KIP-481). Decoding accepts both.
+    public enum DecimalFormat: String, CaseIterable, Sendable {
+        case base64 = "BASE64"
+        case numeric = "NUMERIC"
+    }
+
+    private static let schemasEnabled = ConfigKey.boolean(
+        "schemas.enable", default: true,
+        "Whether each record is an object with the members schema and payload."
+    ).importance(.high)
+    private static let cacheSize = ConfigKey.int(
+        "schemas.cache.size", default: 1_000, in: 0...1_000_000,
+        "The number of schemas that the converter caches.")
+    private static let schemaContent = ConfigKey.string(
+        "schema.content",
+        "The schema of all records that a sink reads, which then have no envelope."
+    ).optional()
+    private static let decimalFormat = ConfigKey<DecimalFormat>.choice(
+        "decimal.format", default: .base64,
+        "Whether decimals are written as Base64 bytes or as numbers.")
+    private static let replacesNull = ConfigKey.boolean(
+        "replace.null.with.default", default: true,
+        "Whether the default of a field replaces a null value.")
+    static let descriptor = PluginDescriptor(
+        className: "org.apache.kafka.connect.json.JsonConverter",
+        summary: "Converts values to and from JSON.",
+        config: [schemasEnabled, cacheSize, schemaContent, decimalFormat, replacesNull])
+
+    private let schemasEnabled: Bool
+    private let encoder: JSONValueEncoder
+    private let decoder: JSONValueDecoder
+    private var layouts: SchemaCache<JSONLayout>
+    private var envelopes: EnvelopeCache
+    /// The value of `schema.content`.
+    private var fixedSchema: Schema?
+    /// The size of the previous record, which is the initial capacity for the next one.
+    private var previousSize = 0
+
+    public init(
+        schemasEnabled: Bool, decimalFormat: DecimalFormat = .base64,
+        replacesNullWithDefault: Bool = true,
+        cacheSize: Int = 1_000
+    ) {
+        self.schemasEnabled = schemasEnabled
+        encoder = JSONValueEncoder(
+            writesDecimalsAsNumbers: decimalFormat == .numeric,
+            replacesNull: replacesNullWithDefault)
+        decoder = JSONValueDecoder(replacesNull: replacesNullWithDefault)
+        layouts = SchemaCache(capacity: cacheSize)
+        envelopes = EnvelopeCache(capacity: cacheSize)
+    }
+
+    convenience init(_ config: Config) throws(ConnectError) {
+        self.init(
+            schemasEnabled: config[Self.schemasEnabled], decimalFormat: config[Self.decimalFormat],
+            replacesNullWithDefault: config[Self.replacesNull], cacheSize: config[Self.cacheSize])
+        guard schemasEnabled, let text = config[Self.schemaContent], !text.isEmpty else { return }
+        do { fixedSchema = try decoder.schema(from: Self.parse(Array(text.utf8)[...])) } catch {
+            throw ConnectError(.config, "The setting schema.content is invalid. \(error.message)")
+        }
+    }
+
+    public func encode(_ data: SchemaAndValue, topic: String) throws(ConnectError) -> [UInt8]? {
+        var writer = ByteWriter(capacity: previousSize + 64)
+        if let schema = data.schema {
+            let layout = try layouts.entry(for: schema) {
+                [encoder, schemasEnabled] schema throws(ConnectError) in
+                JSONLayout(
+                    schema, envelope: schemasEnabled ? try encoder.envelope(for: schema) : [])
+            }
+            writer.bytes(layout.envelope)
+            try encoder.write(data.value, layout, to: &writer)
+        } else {
+            if data.value.isNull { return nil }
+            if schemasEnabled { writer.utf8(#"{"schema":null,"payload":"#) }
+            try encoder.write(data.value, nil, to: &writer)
+        }
+        if schemasEnabled { writer.ascii("}") }
+        previousSize = writer.count
+        return writer.finish().array
+    }
+
+    public func decode(_ bytes: [UInt8]?, topic: String) throws(ConnectError) -> SchemaAndValue {
+        guard let bytes else { return .null }
+        guard schemasEnabled, fixedSchema == nil else {
+            let isBlank = fixedSchema == nil && bytes.allSatisfy { $0 <= 0x20 }
+            return try decoder.data(from: isBlank ? .null : Self.parse(bytes[...]), fixedSchema)
+        }
+        // An unusual or malformed record continues below, where it is parsed completely.
+        if let (schema, payload) = envelopes.split(bytes), let json = try? Self.parse(payload) {
+            return try decoder.data(from: json, schema)
+        }
+        let json = try Self.parse(bytes[...])
+        guard json.members?.count == 2, let schemaJSON = json["schema"],
+            let payload = json["payload"]
+        else {
+            throw ConnectError(
+                .data,
+                "JsonConverter with schemas.enable requires \"schema\" and \"payload\" fields and no others.",
+                remedy:
+                    "To read plain JSON, set schemas.enable=false in the converter's configuration."
+            )
+        }
+        guard schemaJSON != .null else { return try decoder.data(from: payload, nil) }
+        let schema = try decoder.schema(from: schemaJSON)
+        return try decoder.data(from: payload, envelopes.remember(schema, of: bytes))
+    }
+
+    private static func parse(_ bytes: ArraySlice<UInt8>) throws(ConnectError) -> JSONValue {
+        let remedy = "Use the converter that matches the topic's format."
+        guard let text = String(validating: bytes, as: UTF8.self) else {
+            throw ConnectError(
+                .data, "The data is not JSON, because it is not valid UTF-8.", remedy: remedy)
+        }
+        do { return try JSONValue(parsing: text) } catch {
+            throw ConnectError(.data, "The data is \(error).", remedy: remedy)
+        }
+    }
+}

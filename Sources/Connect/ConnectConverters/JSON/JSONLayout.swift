@@ -1,0 +1,32 @@
+internal import Bytes
+internal import ConnectAPI
+
+/// The JSON text that is the same for all values of a schema.
+final class JSONLayout {
+    let schema: Schema
+    /// The bytes before the payload. It is empty for a nested schema and if schemas are disabled.
+    let envelope: [UInt8]
+    /// For each field, the bytes before its value, such as `,"id":`, and the layout of the value.
+    let fields: [(prefix: SharedBytes, layout: JSONLayout)]
+    let key: JSONLayout?
+    let element: JSONLayout?
+
+    init(_ schema: Schema, envelope: [UInt8] = []) {
+        self.schema = schema
+        self.envelope = envelope
+        fields = schema.fields.map { field in
+            var prefix = ByteWriter(capacity: field.name.utf8.count + 4)
+            if field.index > 0 { prefix.ascii(",") }
+            prefix.jsonString(field.name)
+            prefix.ascii(":")
+            return (prefix.finish(), JSONLayout(field.schema))
+        }
+        key = schema.keySchema.map { JSONLayout($0) }
+        element = schema.valueSchema.map { JSONLayout($0) }
+    }
+}
+
+extension Schema.Kind {
+    /// The `type` of a schema in JSON.
+    var jsonName: String { self == .float32 ? "float" : self == .float64 ? "double" : rawValue }
+}

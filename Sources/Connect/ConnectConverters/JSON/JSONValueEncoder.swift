@@ -1,0 +1,207 @@
+internal import Bytes
+package import ConnectAPI
+
+/// The writer of values and schemas as JSON. It checks each value against its schema as it writes.
+struct JSONValueEncoder {
+    let writesDecimalsAsNumbers: Bool
+    let replacesNull: Bool
+
+    /// Writes a value. `layout` is nil for a value without a schema.
+    func write(_ value: Value, _ layout: JSONLayout?, to writer: inout ByteWriter)
+        throws(ConnectError)
+    {
+        @inline(__always) func expect(_ kind: Schema.Kind) throws(ConnectError) {
+            guard let schema = layout?.schema else { return }
+            guard schema.kind == kind, case .none = schema.logicalType else {
+                throw Self.mismatch(value, schema)
+            }
+        }
+        switch value {
+        case .null: try writeNull(layout, to: &writer)
+        case .boolean(let flag):
+            try expect(.boolean)
+            writer.utf8(flag ? "true" : "false")
+        case .int8(let number):
+            try expect(.int8)
+            writer.jsonInteger(Int64(number))
+        case .int16(let number):
+            try expect(.int16)
+            writer.jsonInteger(Int64(number))
+        case .int32(let number):
+            try expect(.int32)
+            writer.jsonInteger(Int64(number))
+        case .int64(let number):
+            try expect(.int64)
+            writer.jsonInteger(number)
+        case .float32(let number):
+            try expect(.float32)
+            if number.isFinite {
+                writer.utf8(number.javaText)
+            } else {
+                writer.jsonString(number.javaText)
+            }
+        case .float64(let number):
+            try expect(.float64)
+            if number.isFinite {
+                writer.utf8(number.javaText)
+            } else {
+                writer.jsonString(number.javaText)
+            }
+        case .string(let text):
+            try expect(.string)
+            writer.jsonString(text)
+        case .bytes(let bytes):
+            try expect(.bytes)
+            writer.jsonBase64(bytes)
+        case .array(let elements):
+            try expect(.array)
+            try writeArray(elements, layout?.element, to: &writer)
+        case .map(let entries):
+            try expect(.map)
+            try writeMap(entries, layout, to: &writer)
+        case .struct(let contents): try writeStruct(contents, layout, to: &writer)
+        case .decimal, .date, .time, .timestamp:
+            try writeLogical(value, layout?.schema, to: &writer)
+        }
+    }
+
+    private func writeNull(_ layout: JSONLayout?, to writer: inout ByteWriter) throws(ConnectError)
+    {
+        if let schema = layout?.schema {
+            if replacesNull, !schema.defaultValue.isNull {
+                return try write(schema.defaultValue, layout, to: &writer)
+            }
+            guard schema.isOptional else {
+                throw ConnectError(
+                    .data,
+                    "A value is null, but its schema \(schema) is required and has no default.")
+            }
+        }
+        writer.utf8("null")
+    }
+
+    private func writeLogical(_ value: Value, _ schema: Schema?, to writer: inout ByteWriter)
+        throws(ConnectError)
+    {
+        switch (value, schema?.logicalType) {
+        case (.date(let number), .date), (.time(let number), .time):
+            writer.jsonInteger(Int64(number))
+        case (.timestamp(let number), .timestamp): writer.jsonInteger(number)
+        case (.decimal(let number), .decimal) where writesDecimalsAsNumbers:
+            writer.utf8(number.description)
+        case (.decimal(let number), .decimal(let scale)):
+            guard number.scale == scale else {
+                throw ConnectError(
+                    .data, "A decimal has the scale \(number.scale), but its schema has \(scale).")
+            }
+            writer.jsonBase64(number.unscaledBytes)
+        default: throw Self.mismatch(value, schema)
+        }
+    }
+
+    private func writeArray(
+        _ elements: [Value], _ layout: JSONLayout?, to writer: inout ByteWriter
+    ) throws(ConnectError) {
+        writer.ascii("[")
+        for index in elements.indices {
+            if index > 0 { writer.ascii(",") }
+            try write(elements[index], layout, to: &writer)
+        }
+        writer.ascii("]")
+    }
+
+    /// Writes a map with string keys as an object, and any other map as an array of pairs.
+    private func writeMap(_ entries: [MapEntry], _ layout: JSONLayout?, to writer: inout ByteWriter)
+        throws(ConnectError)
+    {
+        let isObject =
+            layout.map { $0.key?.schema.kind == .string }
+            ?? entries.allSatisfy { $0.key.kind == .string }
+        writer.ascii(isObject ? "{" : "[")
+        for (index, entry) in entries.enumerated() {
+            if index > 0 { writer.ascii(",") }
+            if !isObject { writer.ascii("[") }
+            try write(
+                isObject && entry.key.isNull ? .string("null") : entry.key, layout?.key, to: &writer
+            )
+            writer.ascii(isObject ? ":" : ",")
+            try write(entry.value, layout?.element, to: &writer)
+            if !isObject { writer.ascii("]") }
+        }
+        writer.ascii(isObject ? "}" : "]")
+    }
+
+    private func writeStruct(_ contents: Struct, _ layout: JSONLayout?, to writer: inout ByteWriter)
+        throws(ConnectError)
+    {
+        // A struct that is a default value has a schema without that default, so only the fields are compared.
+        guard let layout, contents.values.count == layout.fields.count,
+            contents.schema === layout.schema
+                || (layout.schema.kind == .struct && contents.schema.fields == layout.schema.fields)
+        else { throw Self.mismatch(.struct(contents), layout?.schema) }
+        writer.ascii("{")
+        for index in layout.fields.indices {
+            writer.bytes(layout.fields[index].prefix)
+            do { try write(contents.values[index], layout.fields[index].layout, to: &writer) } catch
+            {
+                throw error.inField(layout.schema.fields[index].name)
+            }
+        }
+        writer.ascii("}")
+    }
+
+    private static func mismatch(_ value: Value, _ schema: Schema?) -> ConnectError {
+        let expected =
+            schema.map { "does not match its schema \($0)" } ?? "cannot be written without a schema"
+        return ConnectError(.data, "A value of the type \(value.typeName) \(expected).")
+    }
+}
+
+extension JSONValueEncoder {
+    /// Returns the bytes that precede the payload of a record with this schema.
+    func envelope(for schema: Schema) throws(ConnectError) -> [UInt8] {
+        var writer = ByteWriter()
+        try write(schema, after: #"{"schema":"#, to: &writer)
+        writer.utf8(#","payload":"#)
+        return writer.finish().array
+    }
+
+    private func write(
+        _ schema: Schema, after prefix: String, field: String? = nil, to writer: inout ByteWriter
+    ) throws(ConnectError) {
+        writer.utf8("\(prefix){\"type\":\"\(schema.kind.jsonName)\"")
+        if let keys = schema.keySchema { try write(keys, after: #","keys":"#, to: &writer) }
+        if let values = schema.valueSchema {
+            try write(
+                values, after: schema.kind == .map ? #","values":"# : #","items":"#, to: &writer)
+        }
+        if schema.kind == .struct {
+            writer.utf8(#","fields":["#)
+            for field in schema.fields {
+                try write(
+                    field.schema, after: field.index > 0 ? "," : "", field: field.name, to: &writer)
+            }
+            writer.ascii("]")
+        }
+        let parameters = schema.parameters.map { MapEntry($0.name, .string($0.value)) }
+        let members: KeyValuePairs<String, Value?> = [
+            "optional": .boolean(schema.isOptional), "name": schema.name.map(Value.string),
+            "version": schema.version.map(Value.int32), "doc": schema.doc.map(Value.string),
+            "parameters": parameters.isEmpty ? nil : .map(parameters),
+            "default": schema.defaultValue.isNull ? nil : schema.defaultValue,
+            "field": field.map(Value.string),
+        ]
+        for case (let name, let value?) in members {
+            writer.utf8(",\"\(name)\":")
+            try write(value, name == "default" ? JSONLayout(schema) : nil, to: &writer)
+        }
+        writer.ascii("}")
+    }
+}
+
+extension ConnectError {
+    /// Returns the error with the name of the field in which it occurred.
+    package func inField(_ name: String) -> ConnectError {
+        ConnectError(kind, "Field '\(name)': \(message)", remedy: remedy)
+    }
+}

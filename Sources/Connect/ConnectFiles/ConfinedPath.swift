@@ -1,0 +1,62 @@
+internal import ConnectAPI
+internal import Platform
+internal import Ports
+
+/// The path in a connector's setting `file`, which must lead into a directory that the worker allows.
+struct ConfinedPath {
+    private static let setting = "file.connector.directories"
+
+    /// The path as configured. It identifies the source partition.
+    let text: String
+    private let directories: [String]
+    private let fileSystem = LinuxFileSystem()
+
+    init(_ text: String, context: any PluginContext) {
+        self.text = text
+        // In Kafka, an operator enables the file connectors by adding their jar to the plug-in path.
+        let hasKafkasJar = context.workerProperties["plugin.path"]?.split { $0 == "/" || $0 == "," }
+            .contains { $0.hasPrefix("connect-file") }
+        let list = context.workerProperties[Self.setting] ?? (hasKafkasJar == true ? "." : "")
+        directories = list.split(separator: ",").map(\.trimmedAsInJava).filter { !$0.isEmpty }
+    }
+
+    /// The result of validating the setting.
+    var problems: [ConfigProblem] {
+        do { _ = try resolved() } catch { return [ConfigProblem("file", error.description)] }
+        return []
+    }
+
+    /// Opens the file. Returns nil if it does not exist and `mode` does not create it.
+    func open(_ mode: OpenMode) throws(ConnectError) -> (any File)? {
+        let path = try resolved()
+        do { return try fileSystem.open(path, mode) } catch {
+            guard error.kind == .notFound, mode == .read else { throw ConnectError(error) }
+            return nil
+        }
+    }
+
+    private func resolved() throws(ConnectError) -> String {
+        // All failures have the same message, which therefore reveals nothing about paths outside the directories.
+        let roots = directories.compactMap { try? fileSystem.canonicalPath($0) }.map {
+            $0 == "/" ? $0 : $0 + "/"
+        }
+        guard let path = try? fileSystem.canonicalPath(text),
+            roots.contains(where: { path.utf8.starts(with: $0.utf8) }),
+            fileSystem.isRegularFile(path) || !fileSystem.exists(path)
+        else {
+            throw ConnectError(
+                .config,
+                "The path \(text) is not that of a regular file in an existing, allowed directory.",
+                remedy: "Add the directory to the worker's setting \(Self.setting).")
+        }
+        return path
+    }
+}
+
+extension ConnectError {
+    init(_ error: FileError) {
+        self.init(
+            .failed, "A file operation failed: \(error).",
+            remedy: "Check the file's permissions and its disk.")
+    }
+}

@@ -1,0 +1,157 @@
+internal import Bytes
+internal import ConnectAPI
+internal import Ports
+
+/// The connector that follows a text file and produces one record per line.
+final class FileSourceConnector: SourceConnector {
+    static let file = ConfigKey.string("file", "The file to read. It need not exist yet.")
+        .nonEmpty().importance(.high)
+    static let topic = ConfigKey.string("topic", "The topic to write to.").nonEmpty().importance(
+        .high)
+    static let batchSize = ConfigKey.int(
+        "batch.size", default: 2_000, in: 1...1_000_000, "The most lines per poll.")
+    static let descriptor = PluginDescriptor(
+        className: "org.apache.kafka.connect.file.FileStreamSourceConnector",
+        summary: "Reads the lines of a file.",
+        config: [file, topic, batchSize])
+
+    private let config: Config
+    private let path: ConfinedPath
+
+    init(config: Config, context: any ConnectorContext) {
+        self.config = config
+        path = ConfinedPath(config[Self.file], context: context)
+    }
+
+    var supportsExactlyOnce: Bool { true }
+
+    func validate() -> [ConfigProblem] { path.problems }
+
+    func taskConfigs(maxTasks: Int) -> [[String: String]] { [config.properties] }
+
+    func alterOffsets(_ offsets: [SourcePartition: SourceOffset?]) throws(ConnectError) -> Bool {
+        for case (let partition, let offset?) in offsets {
+            guard partition["filename"] != nil else {
+                throw ConnectError(
+                    .config, "A partition of the file source needs the key 'filename'.")
+            }
+            _ = try FileSourceTask.position(in: offset)
+        }
+        return true
+    }
+
+    static func makeTask(config: Config, context: any SourceTaskContext) throws(ConnectError)
+        -> any SourceTask
+    {
+        try FileSourceTask(config, context: context)
+    }
+}
+
+/// The task of the file source. Its offset is the position in bytes after the last line.
+private final class FileSourceTask: SourceTask {
+    private static let readSize = 1 << 18
+    private static let lineSizeMax = 16 << 20
+    private static let idleDelay = Duration.milliseconds(200)
+
+    private let context: any SourceTaskContext
+    private let path: ConfinedPath
+    private let partition: SourcePartition
+    private let topic: String
+    private let batchSize: Int
+    private var file: (any File)?
+    /// The position of the first byte of `unread`.
+    private var position: Int64
+    private var unread: ArraySlice<UInt8> = []
+    /// The number of bytes at the start of `unread` that are known to hold no line break.
+    private var scannedCount = 0
+
+    init(_ config: Config, context: any SourceTaskContext) throws(ConnectError) {
+        self.context = context
+        path = ConfinedPath(config[FileSourceConnector.file], context: context)
+        partition = ["filename": .string(path.text)]
+        (topic, batchSize) = (
+            config[FileSourceConnector.topic], config[FileSourceConnector.batchSize]
+        )
+        position = try context.offset(for: partition).map(Self.position) ?? 0
+        file = try path.open(.read)
+        if file == nil { context.log.warn("waitingForFile", ["file": path.text]) }
+    }
+
+    static func position(in offset: SourceOffset) throws(ConnectError) -> Int64 {
+        guard let position = offset["position"]?.integer, position >= 0 else {
+            throw ConnectError(
+                .config, "An offset of the file source needs a non-negative integer 'position'.")
+        }
+        return position
+    }
+
+    func poll() throws(ConnectError) -> [SourceRecord] {
+        var records: [SourceRecord] = []
+        let now = context.currentTimeMillis
+        while records.count < batchSize {
+            if let line = takeLine() {
+                let record = ConnectRecord(
+                    topic: topic, value: SchemaAndValue(.string, .string(line)), timestamp: now)
+                records.append(
+                    SourceRecord(
+                        sourcePartition: partition, sourceOffset: ["position": .int64(position)],
+                        record: record))
+            } else {
+                guard records.isEmpty, try readMore() else { break }
+            }
+        }
+        if records.isEmpty { try context.sleep(for: Self.idleDelay) }
+        return records
+    }
+
+    func stop() { file?.close() }
+
+    /// Removes the next complete line, which ends with LF, CR or both.
+    private func takeLine() -> String? {
+        let (lineFeed, carriageReturn) = (UInt8(ascii: "\n"), UInt8(ascii: "\r"))
+        guard
+            let end = unread.dropFirst(scannedCount).firstIndex(where: {
+                $0 == lineFeed || $0 == carriageReturn
+            }),
+            unread[end] == lineFeed || end + 1 < unread.endIndex
+        else {
+            // A final CR is scanned again, because an LF may follow it.
+            scannedCount = max(unread.count - 1, 0)
+            return nil
+        }
+        let line = String(decoding: unread[..<end], as: UTF8.self)
+        let next = unread[end] == carriageReturn && unread[end + 1] == lineFeed ? end + 2 : end + 1
+        position += Int64(next - unread.startIndex)
+        (unread, scannedCount) = (unread[next...], 0)
+        return line
+    }
+
+    /// Appends to `unread`. Returns false at the end of the file, and while the file does not exist.
+    private func readMore() throws(ConnectError) -> Bool {
+        if file == nil { file = try path.open(.read) }
+        guard let file else { return false }
+        guard unread.count <= Self.lineSizeMax else {
+            throw ConnectError(
+                .fatal,
+                "The line at position \(position) of \(path.text) exceeds \(Self.lineSizeMax) bytes.",
+                remedy: "Stop the connector and move its offset past the line.")
+        }
+        let start = position + Int64(unread.count)
+        let size: Int64
+        do {
+            size = try file.size()
+            if size > start {
+                unread = Array(unread)[...] + (try file.read(at: start, count: Self.readSize).array)
+            }
+        } catch {
+            throw ConnectError(error)
+        }
+        guard size >= start else {
+            throw ConnectError(
+                .fatal,
+                "The file \(path.text) has \(size) bytes, but \(start) were already read. It was truncated.",
+                remedy: "Stop the connector and reset its offsets.")
+        }
+        return size > start
+    }
+}

@@ -1,0 +1,100 @@
+internal import ConnectAPI
+
+/// The settings of the HTTP sink. Their names are those of Confluent's connector.
+enum HTTPSinkSettings {
+    enum Method: String, CaseIterable {
+        case post = "POST"
+        case put = "PUT"
+        case patch = "PATCH"
+    }
+
+    enum Authentication: String, CaseIterable {
+        case none = "NONE"
+        case basic = "BASIC"
+    }
+
+    enum BodyFormat: String, CaseIterable {
+        case string, json
+    }
+
+    enum NullBehavior: String, CaseIterable {
+        case ignore, log, delete, fail
+    }
+
+    enum ErrorBehavior: String, CaseIterable {
+        case fail, log, ignore
+    }
+
+    static let url = ConfigKey.string(
+        "http.api.url", "The URL. It may contain ${topic} and ${key}."
+    )
+    .require("The value must be an http:// or https:// URL.", \.isHTTPURL).importance(.high)
+    .secret()
+    static let method = ConfigKey<Method>.choice(
+        "request.method", default: .post, "The HTTP method.")
+    static let headers = ConfigKey.string(
+        "headers", default: "", "Additional headers, as name:value pairs."
+    ).secret()
+    static let headerSeparator = ConfigKey.string(
+        "header.separator", default: "|", "The character between two headers."
+    )
+    .require("The value must be one character.") { $0.count == 1 }
+    static let authentication = ConfigKey<Authentication>.choice(
+        "auth.type", default: Authentication.none,
+        "The authentication scheme. Put a bearer token into headers.")
+    static let user = ConfigKey.string(
+        "connection.user", default: "", "The user for basic authentication.")
+    static let password = ConfigKey.password(
+        "connection.password", default: "", "The password for basic authentication.")
+    static let format = ConfigKey<BodyFormat>.choice(
+        "request.body.format", default: .string,
+        "Whether values are sent as text and bytes, or converted to JSON.")
+    static let batchSize = ConfigKey.int(
+        "batch.max.size", default: 1, in: 1...1_000_000,
+        "The maximum number of records in a request.")
+    static let isJSONArray = ConfigKey.boolean(
+        "batch.json.as.array", default: true,
+        "Whether a JSON body is an array even if batch.max.size is 1.")
+    static let prefix = ConfigKey.string(
+        "batch.prefix", default: "", "The text before the records of a text body.")
+    static let suffix = ConfigKey.string(
+        "batch.suffix", default: "", "The text after the records of a text body.")
+    static let separator = ConfigKey.string(
+        "batch.separator", default: ",", "The text between the records of a text body.")
+    static let retriesMax = ConfigKey.int(
+        "max.retries", default: 10, in: 0...Int(Int32.max), "The retries of a request.")
+    static let backoff = ConfigKey.milliseconds(
+        "retry.backoff.ms", default: 3_000,
+        "The wait before the first retry. It doubles, up to one minute.")
+    static let retriedStatuses = ConfigKey.list(
+        "retry.on.status.codes", default: ["408", "429", "500-"],
+        "The status codes to retry, such as 429 or 500-599."
+    ).map { items throws(InvalidValue) in try items.map(statusRange) }
+    static let nullBehavior = ConfigKey<NullBehavior>.choice(
+        "behavior.on.null.values", default: .ignore,
+        "The handling of tombstones. With delete, the sink sends DELETE.")
+    static let errorBehavior = ConfigKey<ErrorBehavior>.choice(
+        "behavior.on.error", default: .fail,
+        "The handling of a failed request that no dead-letter topic receives.")
+    static let connectTimeout = ConfigKey.milliseconds(
+        "http.connect.timeout.ms", default: 30_000, minimum: 1,
+        "The timeout for establishing a connection.")
+    static let requestTimeout = ConfigKey.milliseconds(
+        "http.request.timeout.ms", default: 30_000, minimum: 1, "The timeout for a whole request.")
+
+    static let definition: ConfigDefinition = [
+        url, method, headers, headerSeparator, authentication, user, password, format, batchSize,
+        isJSONArray, prefix,
+        suffix, separator, retriesMax, backoff, retriedStatuses, nullBehavior, errorBehavior,
+        connectTimeout,
+        requestTimeout,
+    ]
+
+    private static func statusRange(_ text: String) throws(InvalidValue) -> ClosedRange<Int> {
+        let bounds = text.split(separator: "-", maxSplits: 1, omittingEmptySubsequences: false)
+        guard let low = Int(bounds[0]),
+            let high = text.hasSuffix("-") ? 999 : Int(bounds[bounds.count - 1]), low <= high
+        else { throw InvalidValue("Each element must be a status code or a range of them.") }
+        return low...high
+    }
+}

@@ -1,0 +1,159 @@
+internal import Bytes
+internal import ConnectAPI
+internal import ConnectConverters
+internal import HTTPRouting
+internal import Ports
+
+/// The task of the HTTP sink. It buffers nothing between calls, so every consumed offset is safe to commit.
+final class HTTPSinkTask: SinkTask {
+    private typealias Keys = HTTPSinkSettings
+
+    /// Consecutive records with the same URL. A tombstone is always alone.
+    private struct Batch {
+        let url: String
+        var records: [SinkRecord]
+    }
+
+    private let context: any SinkTaskContext
+    private let client: InterruptibleHTTPClient
+    private let template: HTTPClientRequest
+    private let url: TextTemplate
+    /// The converter for the format `json`, and otherwise nil.
+    private let json: JSONConverter?
+    private let framing: (prefix: String, separator: String, suffix: String)
+    private let batchSize: Int
+    private let retriedStatuses: [ClosedRange<Int>]
+    private let nullBehavior: Keys.NullBehavior
+    private let errorBehavior: Keys.ErrorBehavior
+    private var retrier: PutRetrier
+    /// The Retry-After header of the latest response.
+    private var requestedDelay = Duration.zero
+
+    init(_ config: Config, template: HTTPClientRequest, context: any SinkTaskContext) {
+        self.context = context
+        self.template = template
+        client = InterruptibleHTTPClient(interruption: context.interruption)
+        url = TextTemplate(config[Keys.url], placeholders: ["topic", "key"])
+        batchSize = config[Keys.batchSize]
+        if config[Keys.format] == .json {
+            json = JSONConverter(
+                schemasEnabled: false, decimalFormat: .numeric, replacesNullWithDefault: false)
+            framing = config[Keys.isJSONArray] || batchSize > 1 ? ("[", ",", "]") : ("", "", "")
+        } else {
+            json = nil
+            framing = (config[Keys.prefix], config[Keys.separator], config[Keys.suffix])
+        }
+        retriedStatuses = config[Keys.retriedStatuses]
+        (nullBehavior, errorBehavior) = (config[Keys.nullBehavior], config[Keys.errorBehavior])
+        retrier = PutRetrier(
+            context: context, retriesMax: config[Keys.retriesMax], backoff: config[Keys.backoff])
+    }
+
+    func put(_ records: [SinkRecord]) throws(ConnectError) {
+        let pending = retrier.pending(of: records)
+        var sentCount = 0
+        for batch in batches(of: pending) {
+            do { try deliver(batch) } catch {
+                throw retrier.fail(
+                    with: error, after: pending.prefix(sentCount), minimumDelay: requestedDelay)
+            }
+            sentCount += batch.records.count
+            retrier.resetFailures()
+        }
+        retrier.finish(records)
+    }
+
+    func close(_ partitions: [SinkPartition]) { retrier.forget(partitions) }
+
+    func stop() {}
+
+    private func batches(of records: [SinkRecord]) -> [Batch] {
+        var batches: [Batch] = []
+        for next in records {
+            let target = url.render(
+                [next.record.topic, next.record.key.value.javaText].map(PercentEncoding.encode))
+            if batches.last?.url == target, batches[batches.count - 1].records.count < batchSize,
+                !next.record.value.value.isNull,
+                !batches[batches.count - 1].records[0].record.value.value.isNull
+            {
+                batches[batches.count - 1].records.append(next)
+            } else {
+                batches.append(Batch(url: target, records: [next]))
+            }
+        }
+        return batches
+    }
+
+    /// Sends a batch, or applies the error policy once retries cannot help.
+    private func deliver(_ batch: Batch) throws(ConnectError) {
+        do { try send(batch) } catch {
+            // Only rejected records are dead letters. An unavailable server would turn all records into them.
+            if error.kind == .data, let reporter = context.errantRecordReporter {
+                for record in batch.records { try reporter.report(record, error: error) }
+                return
+            }
+            let isFinal = error.kind == .data || (error.isRetriable && !retrier.canRetry)
+            guard isFinal, errorBehavior != .fail else { throw error }
+            guard errorBehavior == .log else { return }
+            let (first, count) = (batch.records[0], batch.records.count)
+            context.log.warn(
+                "recordsSkipped",
+                [
+                    "partition": first.origin, "offset": first.offset, "count": count,
+                    "cause": error.message,
+                ])
+        }
+    }
+
+    private func send(_ batch: Batch) throws(ConnectError) {
+        var request = template
+        let first = batch.records[0]
+        (request.url, requestedDelay) = (batch.url, .zero)
+        if first.record.value.value.isNull {
+            switch nullBehavior {
+            case .ignore: return
+            case .log:
+                return context.log.info(
+                    "tombstoneSkipped", ["partition": first.origin, "offset": first.offset])
+            case .delete: request.method = "DELETE"
+            case .fail:
+                throw ConnectError(
+                    .data,
+                    "The record at offset \(first.offset) of \(first.origin) is a tombstone.",
+                    remedy: "Change behavior.on.null.values.")
+            }
+        } else {
+            request.body = try body(of: batch.records)
+        }
+        let response = try client.perform(request, to: "the HTTP endpoint")
+        if response.isSuccess { return }
+        requestedDelay = .seconds(response.header("Retry-After").flatMap { UInt16($0) } ?? 0)
+        let message =
+            "The endpoint returned HTTP \(response.status) for offset \(first.offset) of \(first.origin)."
+        if retriedStatuses.contains(where: { $0.contains(response.status) }) {
+            throw ConnectError(.retriable, message, remedy: "Check the endpoint's log.")
+        }
+        guard response.status >= 400, ![401, 403, 407].contains(response.status) else {
+            throw ConnectError(.failed, message, remedy: "Check http.api.url and the credentials.")
+        }
+        throw ConnectError(
+            .data, message, remedy: "Check the endpoint's log, or configure a dead-letter topic.")
+    }
+
+    private func body(of records: [SinkRecord]) throws(ConnectError) -> SharedBytes {
+        var body = ByteWriter()
+        body.utf8(framing.prefix)
+        for (index, next) in records.enumerated() {
+            if index > 0 { body.utf8(framing.separator) }
+            if let json {
+                body.bytes(try json.encode(next.record.value, topic: next.record.topic) ?? [])
+            } else if case .bytes(let bytes) = next.record.value.value {
+                body.bytes(bytes)
+            } else {
+                body.utf8(next.record.value.value.javaText)
+            }
+        }
+        body.utf8(framing.suffix)
+        return body.finish()
+    }
+}

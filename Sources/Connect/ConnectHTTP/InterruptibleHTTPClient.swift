@@ -1,0 +1,53 @@
+package import ConnectAPI
+internal import HTTPClient
+internal import Platform
+package import Ports
+
+/// A blocking HTTP client for the thread of a connector or a task.
+package struct InterruptibleHTTPClient {
+    private let client = CurlHTTPClient(concurrencyMax: 1)
+    private let interruption: Interruption
+
+    package init(interruption: Interruption) { self.interruption = interruption }
+
+    /// Performs a request and returns its response, whatever the status.
+    ///
+    /// After an interruption, the method throws at once, and the request continues in the background until it ends.
+    ///
+    /// - Parameter server: the name of the server in error messages. A URL may contain secrets.
+    package func perform(_ request: HTTPClientRequest, to server: String) throws(ConnectError)
+        -> HTTPClientResponse
+    {
+        try interruption.check()
+        let outcome = ConditionMonitor<Result<HTTPClientResponse, ConnectError>?>(nil)
+        client.send(request) { result in
+            let converted = result.mapError { error in
+                ConnectError(
+                    error.isRetriable ? .retriable : .failed,
+                    "The request to \(server) failed: \(error).",
+                    remedy: "Check the URL, the network and the TLS settings.")
+            }
+            outcome.changeAndWakeAll { $0 = converted }
+        }
+        let cancel: @Sendable () -> Void = {
+            outcome.changeAndWakeAll { $0 = $0 ?? .failure(.interrupted) }
+        }
+        return try interruption.withHandler(cancel, during: { outcome.wait { $0 } }).get()
+    }
+
+    /// Performs a request even after an interruption, to release a resource. It needs a short timeout.
+    package func performDuringShutdown(_ request: HTTPClientRequest) throws(HTTPClientError)
+        -> HTTPClientResponse
+    {
+        try client.perform(request)
+    }
+}
+
+extension String {
+    /// Whether the text starts with `http://` or `https://` and has a host.
+    package var isHTTPURL: Bool {
+        ["http://", "https://"].contains {
+            lowercased().hasPrefix($0) && (dropFirst($0.count).first ?? "/") != "/"
+        }
+    }
+}

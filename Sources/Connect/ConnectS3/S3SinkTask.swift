@@ -1,0 +1,112 @@
+internal import ConnectAPI
+internal import ConnectHTTP
+
+/// The task of the S3 sink. It has one `PartitionWriter` per Kafka partition, and limits their total memory.
+final class S3SinkTask: SinkTask {
+    private let context: any SinkTaskContext
+    private let client: S3Client
+    private let layout: ObjectLayout
+    private let policy: RotationPolicy
+    private let ignoresTombstones: Bool
+    private let bufferMax: Int
+    private var partitioner: Partitioner
+    private var retrier: PutRetrier
+    private var writers: [SinkPartition: PartitionWriter] = [:]
+
+    init(_ config: Config, context: any SinkTaskContext) throws(ConnectError) {
+        self.context = context
+        client = S3Client(config, context: context)
+        layout = ObjectLayout(config)
+        partitioner = try Partitioner(config)
+        policy = RotationPolicy(config, partitioner: partitioner)
+        ignoresTombstones = config[S3Settings.nullBehavior] == .ignore
+        bufferMax = config[S3Settings.bufferMax]
+        retrier = PutRetrier(
+            context: context, retriesMax: config[S3Settings.retriesMax],
+            backoff: config[S3Settings.backoff])
+        try client.checkAccess()
+    }
+
+    func put(_ records: [SinkRecord]) throws(ConnectError) {
+        let (pending, now) = (retrier.pending(of: records), context.currentTimeMillis)
+        var writtenCount = 0
+        do {
+            for record in pending {
+                try write(record, now: now)
+                writtenCount += 1
+            }
+            for writer in sortedWriters { try writer.rotateIfDue(now: now) }
+            try limitMemory()
+        } catch {
+            if writtenCount > 0 { retrier.resetFailures() }
+            throw retrier.fail(with: error, after: pending.prefix(writtenCount))
+        }
+        retrier.resetFailures()
+        retrier.finish(records)
+    }
+
+    func preCommit(_ current: [SinkPartition: Int64]) -> [SinkPartition: Int64] {
+        Dictionary(
+            uniqueKeysWithValues: current.map {
+                ($0, min($1, writers[$0]?.firstUnwrittenOffset ?? $1))
+            })
+    }
+
+    func close(_ partitions: [SinkPartition]) {
+        for partition in partitions { writers.removeValue(forKey: partition)?.discard() }
+        retrier.forget(partitions)
+    }
+
+    func stop() { close(writers.keys.sorted()) }
+
+    private var sortedWriters: [PartitionWriter] { writers.sorted { $0.key < $1.key }.map(\.value) }
+
+    private func write(_ record: SinkRecord, now: Int64) throws(ConnectError) {
+        if ignoresTombstones, record.record.value.value.isNull { return }
+        let encoded: EncodedRecord
+        do { encoded = try encode(record, now: now) } catch {
+            let located = ConnectError(
+                error.kind, "Offset \(record.offset) of \(record.origin): \(error.message)",
+                remedy: error.remedy)
+            guard let reporter = context.errantRecordReporter else { throw located }
+            return try reporter.report(record, error: located)
+        }
+        try writer(for: record.origin).write(encoded, partitioner: &partitioner, now: now)
+    }
+
+    private func encode(_ next: SinkRecord, now: Int64) throws(ConnectError) -> EncodedRecord {
+        guard !next.record.value.value.isNull else {
+            throw ConnectError(
+                .data, "The record is a tombstone.", remedy: "Set behavior.on.null.values=ignore.")
+        }
+        let time = policy.needsTime ? try partitioner.time(of: next.record, now: now) : 0
+        return EncodedRecord(
+            source: next, bytes: try layout.encode(next.record), time: time,
+            directory: try partitioner.directory(of: next, time: time))
+    }
+
+    private func writer(for partition: SinkPartition) throws(ConnectError) -> PartitionWriter {
+        if let writer = writers[partition] { return writer }
+        let writer = try PartitionWriter(
+            partition, layout: layout, policy: policy, client: client, context: context)
+        writers[partition] = writer
+        return writer
+    }
+
+    private func limitMemory() throws(ConnectError) {
+        var isOverLimit: Bool { writers.values.reduce(0) { $0 + $1.memorySize } > bufferMax }
+        guard isOverLimit else { return }
+        let largestFirst = sortedWriters.sorted { $0.memorySize > $1.memorySize }
+        for writer in largestFirst { try writer.uploadSmallParts() }
+        for writer in largestFirst where writer.canRotateEarly && isOverLimit {
+            try writer.rotate()
+        }
+        guard isOverLimit else { return }
+        throw ConnectError(
+            .fatal,
+            "The incomplete objects need more than s3.buffer.bytes.max (\(bufferMax) bytes).",
+            remedy:
+                "Raise it, or set rotate.schedule.interval.ms, which lets the task complete objects early."
+        )
+    }
+}

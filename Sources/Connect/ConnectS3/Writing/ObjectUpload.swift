@@ -1,0 +1,75 @@
+internal import Bytes
+internal import Compression
+internal import ConnectAPI
+
+/// An object that is being written. It becomes visible only when it is completed. A small object takes one request,
+/// and a large one is a multipart upload.
+final class ObjectUpload {
+    /// The amount of input that is collected for one call of the compressor.
+    private static let compressionInputSize = 1 << 16
+
+    let key: String
+    private let client: S3Client
+    /// The compressor. It is nil without compression, and after the stream has ended.
+    private var gzip: GzipStream?
+    private var uncompressed: [UInt8] = []
+    /// The bytes of the next part.
+    private var buffer: [UInt8] = []
+    private var uploadID: String?
+    private var partTags: [String] = []
+
+    /// - Parameter gzipLevel: nil for no compression.
+    init(key: String, gzipLevel: Int32?, client: S3Client) throws(ConnectError) {
+        self.key = key
+        self.client = client
+        do { gzip = try gzipLevel.map(GzipStream.init) } catch {
+            throw ConnectError(.failed, "gzip failed: \(error).")
+        }
+    }
+
+    /// The approximate memory use in bytes.
+    var memorySize: Int {
+        buffer.count + uncompressed.count + (gzip == nil ? 0 : GzipStream.stateSize)
+    }
+
+    /// Buffers a record and its separator, without I/O.
+    func append(_ bytes: [UInt8], separator: [UInt8]) throws(ConnectError) {
+        guard gzip != nil else {
+            buffer += bytes
+            buffer += separator
+            return
+        }
+        uncompressed += bytes
+        uncompressed += separator
+        if uncompressed.count >= Self.compressionInputSize { try compress(isLast: false) }
+    }
+
+    /// Uploads the buffer as a part, if it has at least `size` bytes.
+    func uploadPart(ifAtLeast size: Int) throws(ConnectError) {
+        guard buffer.count >= size else { return }
+        let id: String
+        if let uploadID { id = uploadID } else { id = try client.createUpload(key) }
+        uploadID = id
+        partTags.append(
+            try client.uploadPart(key, upload: id, number: partTags.count + 1, SharedBytes(buffer)))
+        buffer = []
+    }
+
+    func complete() throws(ConnectError) {
+        try compress(isLast: true)
+        guard let uploadID else { return try client.putObject(key, SharedBytes(buffer)) }
+        try uploadPart(ifAtLeast: 1)
+        try client.completeUpload(key, upload: uploadID, tags: partTags)
+    }
+
+    /// Deletes the uploaded parts. Returns false if they remain in the bucket.
+    func abort() -> Bool { uploadID.map { client.abortUpload(key, upload: $0) } ?? true }
+
+    private func compress(isLast: Bool) throws(ConnectError) {
+        do { try gzip?.compress(uncompressed, isLast: isLast, into: &buffer) } catch {
+            throw ConnectError(.failed, "gzip failed: \(error).")
+        }
+        uncompressed.removeAll(keepingCapacity: true)
+        if isLast { gzip = nil }
+    }
+}

@@ -1,0 +1,165 @@
+internal import ConnectAPI
+
+/// A record with the bytes, the time and the directory that it has in S3.
+struct EncodedRecord {
+    let source: SinkRecord
+    let bytes: [UInt8]
+    var time: Int64
+    var directory: String
+}
+
+/// The writer of one Kafka partition. It collects a batch of consecutive records and completes its objects together.
+///
+/// ```
+/// no batch ─append→ open ─a rotation rule applies→ closing ─all objects are complete→ no batch
+/// ```
+final class PartitionWriter {
+    private final class Batch {
+        let first: EncodedRecord
+        let deadline: Int64
+        /// The last offset of a batch that the journal has. The rotation rules do not apply to such a batch.
+        let journaledEnd: Int64?
+        var lastOffset: Int64
+        var (recordCount, byteCount) = (0, 0)
+        var isClosing = false
+        /// The incomplete objects in the order of their creation, and their positions by directory.
+        var objects: [ObjectUpload] = []
+        var positions: [String: Int] = [:]
+
+        init(first: EncodedRecord, deadline: Int64, journaledEnd: Int64?) {
+            (self.first, self.deadline, self.journaledEnd) = (first, deadline, journaledEnd)
+            lastOffset = first.source.offset
+        }
+    }
+
+    private let partition: SinkPartition
+    private let context: any SinkTaskContext
+    private let client: S3Client
+    private let layout: ObjectLayout
+    private let policy: RotationPolicy
+    private var journal: RotationJournal?
+    private var batch: Batch?
+    /// The approximate memory use of the batch, in bytes.
+    private(set) var memorySize = 0
+
+    /// Creates a writer. It reads the journal if the policy needs one.
+    init(
+        _ partition: SinkPartition, layout: ObjectLayout, policy: RotationPolicy, client: S3Client,
+        context: any SinkTaskContext
+    ) throws(ConnectError) {
+        (self.partition, self.layout, self.policy, self.client, self.context) = (
+            partition, layout, policy, client, context
+        )
+        guard policy.dependsOnClock else { return }
+        journal = try RotationJournal(
+            key: layout.journalKey(of: partition, connector: context.connectorName), client: client)
+    }
+
+    /// The offset of the first record that is not in a complete batch, or nil if there is no such record.
+    var firstUnwrittenOffset: Int64? { batch?.first.source.offset }
+
+    /// Whether the batch may end now without causing duplicates after a crash.
+    var canRotateEarly: Bool { journal != nil && batch != nil && batch?.journaledEnd == nil }
+
+    /// Adds a record. All I/O precedes that, so the call can be repeated after a retriable error.
+    func write(_ record: EncodedRecord, partitioner: inout Partitioner, now: Int64)
+        throws(ConnectError)
+    {
+        if let batch, batch.isClosing || ends(batch, before: record, now: now) { try rotate() }
+        let batch = try openBatch(for: record, partitioner: &partitioner, now: now)
+        let directory = policy.hasOneDirectory ? batch.first.directory : record.directory
+        if batch.positions[directory] == nil {
+            let key = layout.key(startingWith: record.source, in: directory)
+            batch.objects.append(
+                try ObjectUpload(key: key, gzipLevel: layout.gzipLevel, client: client))
+            batch.positions[directory] = batch.objects.count - 1
+            memorySize += batch.objects[batch.objects.count - 1].memorySize
+        }
+        let object = batch.objects[batch.positions[directory, default: 0]]
+        let sizeBefore = object.memorySize
+        try object.uploadPart(ifAtLeast: policy.partSize)
+        try object.append(record.bytes, separator: layout.separator)
+        memorySize += object.memorySize - sizeBefore
+        batch.lastOffset = record.source.offset
+        batch.recordCount += 1
+        batch.byteCount += record.bytes.count
+        batch.isClosing =
+            batch.journaledEnd.map { batch.lastOffset >= $0 }
+            ?? (batch.recordCount >= policy.flushSize || batch.byteCount >= RotationPolicy.bytesMax)
+    }
+
+    /// Completes the batch if it is full or its deadline has passed.
+    func rotateIfDue(now: Int64) throws(ConnectError) {
+        if let batch, batch.isClosing || (batch.journaledEnd == nil && now >= batch.deadline) {
+            try rotate()
+        }
+    }
+
+    /// Completes all objects of the batch.
+    func rotate() throws(ConnectError) {
+        guard let batch else { return }
+        batch.isClosing = true
+        let first = batch.first.source
+        try journal?.store(
+            RotationJournal.Entry(
+                firstOffset: first.offset, firstTimestamp: first.record.timestamp ?? -1,
+                lastOffset: batch.journaledEnd ?? batch.lastOffset, time: batch.first.time))
+        while let object = batch.objects.last {
+            try object.complete()
+            batch.objects.removeLast()
+            context.log.debug("objectWritten", ["key": object.key])
+        }
+        context.log.info(
+            "batchWritten",
+            ["partition": partition, "firstOffset": first.offset, "records": batch.recordCount])
+        (self.batch, memorySize) = (nil, 0)
+        context.requestCommit()
+    }
+
+    /// Frees memory by uploading parts that are smaller than `s3.part.size`. The objects remain the same.
+    func uploadSmallParts() throws(ConnectError) {
+        defer { memorySize = batch?.objects.reduce(0) { $0 + $1.memorySize } ?? 0 }
+        for object in batch?.objects ?? [] {
+            try object.uploadPart(ifAtLeast: S3Settings.partSizeMin)
+        }
+    }
+
+    /// Discards the batch. Its records will be consumed again.
+    func discard() {
+        // One failure ends the attempts, so that an unreachable store does not delay a rebalance.
+        if let remaining = batch?.objects.first(where: { !$0.abort() }) {
+            context.log.warn("uploadNotAborted", ["key": remaining.key])
+        }
+        (batch, memorySize) = (nil, 0)
+    }
+
+    /// Returns the current batch, or starts one with `record`.
+    private func openBatch(for record: EncodedRecord, partitioner: inout Partitioner, now: Int64)
+        throws(ConnectError) -> Batch
+    {
+        if let batch { return batch }
+        let entry = journal?.entry(startingWith: record.source)
+        var first = record
+        if let entry, policy.usesWallClock {
+            first.time = entry.time
+            first.directory = try partitioner.directory(of: record.source, time: entry.time)
+        }
+        let started = Batch(
+            first: first, deadline: policy.deadline(forBatchAt: now),
+            journaledEnd: entry?.lastOffset)
+        batch = started
+        return started
+    }
+
+    private func ends(_ batch: Batch, before next: EncodedRecord, now: Int64) -> Bool {
+        // Offsets go backwards after the topic was truncated or recreated.
+        if batch.recordCount > 0, next.source.offset <= batch.lastOffset { return true }
+        if let end = batch.journaledEnd { return next.source.offset > end }
+        if let interval = policy.interval, next.time &- batch.first.time >= interval { return true }
+        return now >= batch.deadline
+            || next.source.record.value.schema != batch.first.source.record.value.schema
+            || (policy.hasOneDirectory && next.directory != batch.first.directory)
+            || (batch.objects.count >= RotationPolicy.objectsMax
+                && batch.positions[next.directory] == nil)
+    }
+}

@@ -1,0 +1,94 @@
+internal import ConnectAPI
+
+/// The transform that replaces a struct or a map by one of its fields.
+struct ExtractField: PartTransformation {
+    private enum Syntax: String, CaseIterable {
+        case flat = "V1"
+        case nested = "V2"
+    }
+
+    private static let field = ConfigKey.string("field", "The field to extract.")
+    private static let syntax = ConfigKey<Syntax>.choice(
+        "field.syntax.version", default: .flat,
+        "With V2, dots separate the names of nested fields, and backticks quote a name that contains dots (KIP-821)."
+    )
+    static let descriptor = PluginDescriptor(
+        transform: "ExtractField", "Replaces a struct or a map by one of its fields.",
+        [field, syntax, ConfigKey.replacesNull])
+
+    private let path: [String]
+    private let replacesNull: Bool
+
+    init(_ config: Config) throws(ConnectError) {
+        path =
+            config[Self.syntax] == .flat
+            ? [config[Self.field]] : try Self.steps(of: config[Self.field])
+        replacesNull = config[.replacesNull]
+    }
+
+    /// Splits a path at its dots. A quoted name ends at a backtick that ends a segment and follows no backslash.
+    private static func steps(of path: String) throws(ConnectError) -> [String] {
+        var segments = path.split(separator: ".", omittingEmptySubsequences: false)[...]
+        var steps: [String] = []
+        while var segment = segments.popFirst() {
+            guard segment.first == "`" else {
+                steps.append(String(segment))
+                continue
+            }
+            segment.removeFirst()
+            var name = ""
+            while !segment.hasSuffix("`") || segment.hasSuffix("\\`") {
+                name += (segment.hasSuffix("\\`") ? segment.dropLast(2) + "`" : segment) + "."
+                guard let next = segments.popFirst() else {
+                    throw ConnectError(.config, "The field path \(path) has no closing backtick.")
+                }
+                segment = next
+            }
+            steps.append(name + segment.dropLast())
+        }
+        return steps
+    }
+
+    func apply(to data: SchemaAndValue, in record: inout ConnectRecord) throws(ConnectError)
+        -> SchemaAndValue
+    {
+        var result = data
+        for (depth, name) in path.enumerated() {
+            if let field = try result.schema?.requireField(name) {
+                let contents =
+                    result.value.isNull ? nil : try result.value.requireStruct(for: "ExtractField")
+                let usesDefault = replacesNull || depth < path.count - 1
+                result = SchemaAndValue(
+                    field.schema, contents?.value(of: field, replacesNull: usesDefault) ?? .null)
+            } else if !result.value.isNull {
+                result.value = try result.value.requireMap(for: "ExtractField")[name] ?? .null
+            }
+        }
+        return result
+    }
+}
+
+/// The transform that wraps a value in a struct or a map with one field.
+struct HoistField: PartTransformation {
+    private static let field = ConfigKey.string(
+        "field", "The name of the field that holds the value.")
+    static let descriptor = PluginDescriptor(
+        transform: "HoistField", "Wraps a value in a struct or a map.", [field])
+
+    private let name: String
+    private var schemas = SchemaCache<Schema>()
+
+    init(_ config: Config) { name = config[Self.field] }
+
+    mutating func apply(to data: SchemaAndValue, in record: inout ConnectRecord)
+        throws(ConnectError) -> SchemaAndValue
+    {
+        guard let inner = data.schema else {
+            return SchemaAndValue(nil, .map([MapEntry(name, data.value)]))
+        }
+        let schema = try schemas.entry(for: inner) { [name] inner throws(ConnectError) in
+            try SchemaBuilder(.struct).build(adding: [(name, inner)])
+        }
+        return SchemaAndValue(Struct(schema, values: [data.value]))
+    }
+}

@@ -1,0 +1,53 @@
+internal import ConnectAPI
+
+/// The transform that replaces the key by some of the value's fields.
+final class ValueToKey: Transformation {
+    private static let fields = ConfigKey.list("fields", "The fields that form the key.").nonEmpty()
+        .distinctNames()
+    static let plugin = Plugin(
+        PluginDescriptor(
+            transform: "ValueToKey", "Replaces the key by fields of the value.",
+            [fields, ConfigKey.replacesNull]),
+        .transformation { ValueToKey($0) })
+
+    private let fields: [String]
+    /// The order of a schemaless key. It is Kafka's, so that the key has the same bytes and the same partition.
+    private let schemalessFields: [String]
+    private let replacesNull: Bool
+    private var selections = SchemaCache<FieldSelection>()
+
+    private init(_ config: Config) {
+        fields = config[Self.fields]
+        schemalessFields = Self.inJavaHashMapOrder(fields)
+        replacesNull = config[.replacesNull]
+    }
+
+    func apply(_ record: ConnectRecord) throws(ConnectError) -> ConnectRecord? {
+        var result = record
+        guard record.value.schema != nil else {
+            let entries = try record.value.value.requireMap(for: "ValueToKey")
+            result.key = SchemaAndValue(
+                nil, .map(schemalessFields.map { MapEntry($0, entries[$0] ?? .null) }))
+            return result
+        }
+        let contents = try record.value.value.requireStruct(for: "ValueToKey")
+        let selection = try selections.entry(for: contents.schema) {
+            [fields] schema throws(ConnectError) in
+            let sources = try fields.map(schema.requireField)
+            return try FieldSelection(SchemaBuilder(.struct), fields: sources.map { ($0.name, $0) })
+        }
+        result.key = selection.apply(to: contents, replacesNull: replacesNull)
+        return result
+    }
+
+    /// Sorts names by their bucket in a `java.util.HashMap` that holds them, and then by their position.
+    private static func inJavaHashMapOrder(_ names: [String]) -> [String] {
+        var bucketCount: UInt32 = 1
+        while Int(bucketCount) * 3 / 4 < names.count { bucketCount *= 2 }
+        let buckets = names.map { name in
+            let hash = name.utf16.reduce(0 as UInt32) { $0 &* 31 &+ UInt32($1) }
+            return (hash ^ hash >> 16) % bucketCount
+        }
+        return names.indices.sorted { (buckets[$0], $0) < (buckets[$1], $1) }.map { names[$0] }
+    }
+}
