@@ -90,8 +90,7 @@ extension PostgresConnection {
         case PGRES_COPY_OUT, PGRES_COPY_BOTH, PGRES_COPY_IN: return .copyStarted
         case PGRES_FATAL_ERROR, PGRES_BAD_RESPONSE:
             let error = unsafe error(in: result)
-            // The end of the statement follows. If the connection fails first, the next statement reports that.
-            if error.kind == .connection { close() } else { try? discardResults() }
+            if error.kind == .connection { close() }
             throw error
         case let status:
             if columns != nil { columns = indices.map { unsafe column($0, of: result) } }

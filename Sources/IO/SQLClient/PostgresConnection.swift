@@ -99,7 +99,7 @@ internal import Platform
             "sslkey": address.clientKey, "sslpassword": address.clientKeyPassword,
             "client_encoding": "UTF8",
             "application_name": "Martlet Connect", "gssencmode": "disable", "keepalives_idle": "30",
-            "keepalives_interval": "10", "keepalives_count": "3",
+            "keepalives_interval": "10", "keepalives_count": "3", "tcp_user_timeout": "60000",
         ]
         return standard.compactMapValues { $0 }.merging(address.postgresOptions) { $1 }.sorted {
             $0.key < $1.key
@@ -115,7 +115,7 @@ internal import Platform
             socket, readable, writable, Int32((slice + .microseconds(999)).inMilliseconds))
     }
 
-    /// Waits briefly for input, or if `orWritable` is true for room to write, and reads any input.
+    /// Waits briefly for input, or if `orWritable` is true for buffer space, and reads any input.
     func exchange(orWritable: Bool = false, until deadline: Instant) throws(SQLError) {
         guard SystemClock.monotonic() < deadline else { throw abandon(.timedOut(after: timeout)) }
         // The TLS library may hold decrypted input although the socket is not readable.
