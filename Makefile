@@ -40,7 +40,7 @@ ACTIONLINT := $(BUILD)/actionlint/bin/actionlint
 
 .PHONY: deps packages python java build debug-build test test-extended test-all unit seeds tested-binary integration \
 	conformance processes simulate simulate-soak simulate-mutants fuzz lint format bench failover-bench counts cluster \
-	librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help
+	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
@@ -173,6 +173,11 @@ bench: build python ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RU
 	Tests/Bench/run $(BUILD)/release/martlet $(PYTHON) --output $(BUILD)/bench $(if $(QUICK),--quick) \
 	  $(if $(ONLY),--only '$(ONLY)') $(if $(CELL),--cell '$(CELL)') $(if $(RUNS),--runs '$(RUNS)') \
 	  $(if $(AGAINST),--against '$(AGAINST)') $(if $(AGAINST_PIDS),--against-pids '$(AGAINST_PIDS)')
+	$(if $(DEBEZIUM_HOME),@$(MAKE) --no-print-directory debezium-bench)
+
+debezium-bench: $(if $(BINARY),,build) python ## change data capture against Debezium; KAFKA_HOME=… DEBEZIUM_HOME=… BINARY=…
+	MARTLET_BINARY=$(abspath $(or $(BINARY),$(BUILD)/release/martlet)) PYTHONDONTWRITEBYTECODE=1 \
+	  PYTHONPATH=Tests/Integration $(PYTHON) Tests/Interop/debezium_bench.py
 
 failover-bench: $(if $(BINARY),,build) python java ## failover per partition, 3 faults x 3 clients; TRIALS=n JOBS=n FAULTS=… CLIENTS=… BINARY=…
 	MARTLET_BINARY=$(abspath $(or $(BINARY),$(BUILD)/release/martlet)) PYTHONDONTWRITEBYTECODE=1 \

@@ -241,6 +241,19 @@ let connect: [Target] = [
         uses: ["Bytes", "ConnectAPI", "ConnectConverters", "Platform", "Ports"],
         optimize: .buildTime),
     module(
+        "ConnectDatabase", in: "Connect",
+        uses: ["ConnectAPI", "Patterns", "SQLClient", "TextFormats"], optimize: .speed),
+    module(
+        "ConnectPostgres", in: "Connect",
+        uses: ["Bytes", "ConnectAPI", "ConnectDatabase", "Patterns", "SQLClient", "TextFormats"],
+        optimize: .speed),
+    module(
+        "ConnectSQL", in: "Connect",
+        uses: [
+            "ConnectAPI", "ConnectConverters", "ConnectDatabase", "ConnectFiles", "ConnectTime",
+            "SQLClient",
+        ]),
+    module(
         "ConnectHTTP", in: "Connect",
         uses: [
             "Bytes", "Configuration", "ConnectAPI", "ConnectConverters", "HTTPClient",
@@ -489,6 +502,9 @@ let unitTests: [Target] = [
         uses: [
             "Serialization", "StreamsState", "StreamsCore", "StreamsDSL", "MartletStreamsTesting",
         ]),
+    tests(
+        "ConnectPostgresTests", in: "Connect",
+        uses: ["ConnectAPI", "ConnectDatabase", "ConnectPostgres", "Model", "SQLClient"]),
     tests(
         "ConnectPluginTests", in: "Connect",
         uses: [

@@ -1,9 +1,9 @@
-internal import ConnectAPI
+package import ConnectAPI
 internal import Platform
 internal import Ports
 
 /// The path in a connector's setting `file`, which must lead into a directory that the worker allows.
-struct ConfinedPath {
+package struct ConfinedPath {
     private static let setting = "file.connector.directories"
 
     /// The path as configured. It identifies the source partition.
@@ -11,7 +11,7 @@ struct ConfinedPath {
     private let directories: [String]
     private let fileSystem = LinuxFileSystem()
 
-    init(_ text: String, context: any PluginContext) {
+    package init(_ text: String, context: any PluginContext) {
         self.text = text
         // In Kafka, an operator enables the file connectors by adding their jar to the plug-in path.
         let hasKafkasJar = context.workerProperties["plugin.path"]?.split { $0 == "/" || $0 == "," }
@@ -35,7 +35,8 @@ struct ConfinedPath {
         }
     }
 
-    private func resolved() throws(ConnectError) -> String {
+    /// Returns the path without symbolic links. Throws if it is not allowed.
+    package func resolved() throws(ConnectError) -> String {
         // All failures have the same message, which therefore reveals nothing about paths outside the directories.
         let roots = directories.compactMap { try? fileSystem.canonicalPath($0) }.map {
             $0 == "/" ? $0 : $0 + "/"

@@ -1,0 +1,50 @@
+internal import SQLClient
+
+/// The statement that reads a table's rows for a snapshot.
+struct SnapshotQuery {
+    private let source: String
+    private let condition: String?
+    /// The columns of a configured query, or nil if the snapshot reads the table itself.
+    private let provided: Set<String>?
+
+    init(
+        table: PostgresCatalog.Table, request: SnapshotRequest, settings: PostgresSettings,
+        connection: PostgresConnection
+    ) throws {
+        let filter = try request.filter(for: table.name)
+        condition = request.kind == .incremental ? filter : nil
+        guard request.kind != .incremental,
+            var query = filter ?? settings.snapshotQuery(for: table.name)
+        else {
+            source = table.relationSQL
+            provided = nil
+            return
+        }
+        while query.last == ";" || query.last?.isWhitespace == true { query.removeLast() }
+        source = "(\(query)\n) AS configured"
+        provided = Set(try connection.start("SELECT * FROM \(sql: source) LIMIT 0").map(\.name))
+    }
+
+    func provides(_ column: String) -> Bool { provided?.contains(column) ?? true }
+
+    /// Returns a COPY statement for the rows from the key `start` on. It ignores a key that does not fit `order`.
+    func copy(columns: [String], order: [String], from start: [String], limit: Int?) -> String {
+        let product = SQLProduct.postgres
+        let list = columns.map { provides($0) ? product.quoted($0) : "NULL" } + ["''"]
+        let key = order.map(product.quoted).joined(separator: ", ")
+        var conditions = condition.map { ["(\($0)\n)"] } ?? []
+        if !start.isEmpty, start.count == order.count {
+            conditions.append("(\(key)) >= (\(start.map(product.literal).joined(separator: ", ")))")
+        }
+        var query = "SELECT \(list.joined(separator: ", ")) FROM \(source)"
+        if !conditions.isEmpty { query += " WHERE " + conditions.joined(separator: " AND ") }
+        if !order.isEmpty { query += " ORDER BY \(key)" }
+        if let limit { query += " LIMIT \(limit)" }
+        return "COPY (\(query)) TO STDOUT"
+    }
+}
+
+extension PostgresCatalog.Table {
+    /// The table in a FROM clause. Tables that inherit from it have their own events, so they are left out.
+    var relationSQL: String { (isPartitioned ? "" : "ONLY ") + name.sql }
+}

@@ -1,0 +1,61 @@
+public import ConnectAPI
+internal import SQLClient
+
+/// The plug-ins of this module.
+public enum PostgresPlugins {
+    public static let all: [Plugin] = [
+        .source(PostgresConnector.self), ExtractNewRecordState.plugin, EventRouter.plugin,
+    ]
+}
+
+/// Change data capture from PostgreSQL, with the settings, events and offsets of Debezium's connector.
+final class PostgresConnector: SourceConnector {
+    static let descriptor = PluginDescriptor(
+        className: "io.debezium.connector.postgresql.PostgresConnector",
+        summary: "Captures the rows and changes of a PostgreSQL database.",
+        config: PostgresKeys.definition)
+    static let taskClassName = "io.debezium.connector.postgresql.PostgresConnectorTask"
+
+    private let settings: PostgresSettings
+
+    init(config: Config, context: any ConnectorContext) { settings = PostgresSettings(config) }
+
+    var supportsExactlyOnce: Bool { true }
+
+    /// An unreachable server is not a problem here, because the task waits for it and shows the error in its status.
+    func validate() -> [ConfigProblem] {
+        guard settings.problems.isEmpty else { return settings.problems }
+        do {
+            var address = settings.address
+            address.timeout = address.connectTimeout
+            let level = try PostgresConnection(address, cancellation: SQLCancellation()).rows(
+                "SHOW wal_level"
+            ).first?.first?.text
+            guard level != "logical", settings[PostgresKeys.snapshotMode] != .initialOnly else {
+                return []
+            }
+            let message =
+                "The server's wal_level is \(level ?? "unknown"). Set it to logical and restart the server."
+            return [ConfigProblem(PostgresKeys.host.name, message)]
+        } catch {
+            let key =
+                error.kind == .authentication ? PostgresKeys.password.name : PostgresKeys.host.name
+            return error.isRetriable ? [] : [ConfigProblem(key, error.description)]
+        }
+    }
+
+    func taskConfigs(maxTasks: Int) -> [[String: String]] { [settings.config.properties] }
+
+    func alterOffsets(_ offsets: [SourcePartition: SourceOffset?]) throws(ConnectError) -> Bool {
+        for case let offset? in offsets.values { _ = try CapturePosition(offset) }
+        return true
+    }
+
+    static func makeTask(config: Config, context: any SourceTaskContext) throws(ConnectError)
+        -> any SourceTask
+    {
+        let settings = PostgresSettings(config)
+        guard settings.problems.isEmpty else { throw ConnectError(settings.problems) }
+        return try PostgresSourceTask(settings, context: context)
+    }
+}

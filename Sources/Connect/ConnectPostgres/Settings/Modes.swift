@@ -1,0 +1,80 @@
+// The values of the settings that have a fixed set of choices.
+
+enum PublicationMode: String, CaseIterable {
+    case allTables = "all_tables"
+    case noTables = "no_tables"
+    case filtered, disabled
+}
+
+enum SnapshotMode: String, CaseIterable {
+    case initial, always, never
+    case initialOnly = "initial_only"
+    case noData = "no_data"
+    case whenNeeded = "when_needed"
+}
+
+enum MismatchStrategy: String, CaseIterable {
+    case noValidation = "no_validation"
+    case trustOffset = "trust_offset"
+    case trustSlot = "trust_slot"
+    case trustGreater = "trust_greater_lsn"
+}
+
+enum FlushMode: String, CaseIterable {
+    case manual, connector
+    case connectorAndDriver = "connector_and_driver"
+}
+
+enum DecimalMode: String, CaseIterable { case precise, double, string }
+
+enum TimeMode: String, CaseIterable {
+    case adaptive, connect, isostring, microseconds, nanoseconds
+    case adaptiveTimeMicroseconds = "adaptive_time_microseconds"
+}
+
+enum BinaryMode: String, CaseIterable {
+    case bytes, base64, hex
+    case base64URL = "base64-url-safe"
+}
+
+enum HStoreMode: String, CaseIterable { case json, map }
+
+enum IntervalMode: String, CaseIterable { case numeric, string }
+
+enum FailureMode: String, CaseIterable { case fail, warn, skip }
+
+enum NameAdjustment: String, CaseIterable {
+    case unchanged = "none"
+    case avro
+    case avroUnicode = "avro_unicode"
+
+    /// Replaces the characters that Avro forbids in a name. A schema's name may also contain dots.
+    func adjust(_ name: String, allowsDots: Bool) -> String {
+        guard self != .unchanged else { return name }
+        var result = ""
+        var isAtStart = true
+        for unit in name.utf16 {
+            let character = Character(Unicode.Scalar(unit) ?? " ")
+            let isDigit = character.isASCII && character.isNumber
+            let isKept =
+                (character.isASCII && character.isLetter) || (isDigit && !isAtStart)
+                || (character == "." && allowsDots) || (character == "_" && self == .avro)
+            if isKept {
+                result.append(character)
+            } else if self == .avro {
+                result += isDigit ? "_\(character)" : "_"
+            } else {
+                result += "_u" + String(Int(unit) + 0x10000, radix: 16).dropFirst()
+            }
+            isAtStart = character == "." && allowsDots
+        }
+        return result
+    }
+}
+
+extension UInt8 {
+    /// True for the characters that Kafka allows in a topic name.
+    var isValidInTopic: Bool {
+        (97...122).contains(self | 0x20) || (48...57).contains(self) || "._-".utf8.contains(self)
+    }
+}

@@ -1,0 +1,149 @@
+internal import ConnectAPI
+internal import ConnectDatabase
+internal import SQLClient
+
+/// The name of a table.
+struct TableName: Hashable, Comparable, CustomStringConvertible {
+    var schema: String
+    var table: String
+
+    /// The name that filters match.
+    var description: String { "\(schema).\(table)" }
+    var sql: String { SQLProduct.postgres.quoted(schema) + "." + SQLProduct.postgres.quoted(table) }
+
+    static func < (a: Self, b: Self) -> Bool { (a.schema, a.table) < (b.schema, b.table) }
+}
+
+/// The connector's configuration, with the settings that need more than one key's parser.
+final class PostgresSettings {
+    typealias Keys = PostgresKeys
+
+    /// A change to the text of a column.
+    enum Redaction {
+        case mask(length: Int)
+        case truncate(length: Int)
+    }
+
+    /// The settings of Debezium that change events or protect data, and that this connector cannot honour.
+    private static let unsupported = [
+        "column.mask.hash.", "converters", "post.processors", "database.sslfactory",
+        "sourceinfo.struct.maker",
+        "transaction.metadata.factory", "topic.naming.strategy",
+    ]
+    private static let defaultClasses = [
+        "io.debezium.schema.SchemaTopicNamingStrategy",
+        "io.debezium.connector.postgresql.PostgresSourceInfoStructMaker",
+        "io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory",
+    ]
+
+    let config: Config
+    let columns: NameFilter
+    let messagePrefixes: NameFilter
+    let signalTable: String
+    private let schemas: NameFilter
+    private let tables: NameFilter
+    private(set) var keyColumns: [(tables: NamePatterns, columns: NamePatterns)] = []
+    private(set) var redactions: [(columns: NamePatterns, redaction: Redaction)] = []
+    private(set) var replicaIdentities: [(tables: NamePatterns, identity: String)] = []
+    /// The invalid settings. A task does not start unless this is empty.
+    private(set) var problems: [ConfigProblem] = []
+
+    init(_ config: Config) {
+        self.config = config
+        schemas = NameFilter(
+            include: config[Keys.schemasIncluded], exclude: config[Keys.schemasExcluded])
+        tables = NameFilter(
+            include: config[Keys.tablesIncluded], exclude: config[Keys.tablesExcluded])
+        columns = NameFilter(
+            include: config[Keys.columnsIncluded], exclude: config[Keys.columnsExcluded])
+        messagePrefixes = NameFilter(
+            include: config[Keys.prefixesIncluded], exclude: config[Keys.prefixesExcluded])
+        signalTable = config[Keys.signalTable]
+        // Masks sort before truncations, and take precedence.
+        for (name, value) in config.properties.sorted(by: { $0.key < $1.key }) where !value.isEmpty
+        {
+            do { try parse(name, value) } catch {
+                problems.append(
+                    ConfigProblem(name, "The setting \(name) is invalid. \(error.reason)"))
+            }
+        }
+    }
+
+    subscript<Parsed>(key: ConfigKey<Parsed>) -> Parsed { config[key] }
+
+    var address: SQLAddress {
+        let host = SQLAddress.Host(name: self[Keys.host], port: UInt16(self[Keys.port]))
+        var address = SQLAddress(product: .postgres, hosts: [host], database: self[Keys.database])
+        address.user = self[Keys.user]
+        address.password = self[Keys.password]?.value
+        address.tlsMode = self[Keys.tlsMode]
+        address.trustedCertificates = self[Keys.trustedCertificates]
+        address.clientCertificate = self[Keys.clientCertificate]
+        address.clientKey = self[Keys.clientKey]
+        address.clientKeyPassword = self[Keys.clientKeyPassword]?.value
+        let day = Duration.seconds(86_400)
+        address.timeout = self[Keys.queryTimeout] == .zero ? day : min(self[Keys.queryTimeout], day)
+        return address
+    }
+
+    func captures(_ table: TableName) throws -> Bool {
+        try schemas.accepts(table.schema) && tables.accepts(table.description)
+    }
+
+    /// Returns the configured query for the table's snapshot, if there is one.
+    func snapshotQuery(for table: TableName) -> String? {
+        guard self[Keys.snapshotOverrides].contains(table.description) else { return nil }
+        return config.properties["\(Keys.snapshotOverrides.name).\(table)"]
+    }
+
+    private func parse(_ name: String, _ value: String) throws(InvalidValue) {
+        let words = name.split(separator: ".")
+        if Self.unsupported.contains(where: { $0.hasSuffix(".") ? name.hasPrefix($0) : name == $0 })
+        {
+            guard Self.defaultClasses.contains(value) else {
+                throw InvalidValue("This connector does not support it. Remove it.")
+            }
+        } else if name.hasPrefix("column.mask.with.") || name.hasPrefix("column.truncate.to.") {
+            guard words.count == 5, words[4] == "chars", let length = Int(words[3]),
+                (0...1 << 20).contains(length)
+            else {
+                throw InvalidValue("Its name must end with a length and .chars.")
+            }
+            let redaction: Redaction =
+                words[1] == "mask" ? .mask(length: length) : .truncate(length: length)
+            redactions.append((try NamePatterns(list: value), redaction))
+        } else if name == Keys.keyColumns.name {
+            for (tables, columns) in try Self.pairs(in: value, separator: ";") {
+                keyColumns.append((tables, try NamePatterns(list: columns)))
+            }
+        } else if name == Keys.replicaIdentities.name {
+            for (tables, identity) in try Self.pairs(in: value, separator: ",") {
+                replicaIdentities.append((tables, try Self.replicaIdentity(identity)))
+            }
+        }
+    }
+
+    private static func pairs(in text: String, separator: Character) throws(InvalidValue) -> [(
+        NamePatterns, String
+    )] {
+        try text.split(separator: separator).map { entry throws(InvalidValue) in
+            guard let colon = entry.lastIndex(of: ":") else {
+                throw InvalidValue("Each entry must have the form TABLE:VALUE.")
+            }
+            return (
+                try NamePatterns([entry[..<colon].trimmedAsInJava]),
+                entry[colon...].dropFirst().trimmedAsInJava
+            )
+        }
+    }
+
+    /// Returns the SQL that follows `REPLICA IDENTITY`.
+    private static func replicaIdentity(_ text: String) throws(InvalidValue) -> String {
+        if ["DEFAULT", "FULL", "NOTHING"].contains(text.uppercased()) { return text.uppercased() }
+        guard text.uppercased().hasPrefix("INDEX ") else {
+            throw InvalidValue(
+                "A replica identity is DEFAULT, FULL, NOTHING or INDEX followed by a name.")
+        }
+        return "USING INDEX " + SQLProduct.postgres.quoted(text.dropFirst(6).trimmedAsInJava)
+    }
+}

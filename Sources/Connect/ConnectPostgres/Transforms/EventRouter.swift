@@ -1,0 +1,223 @@
+internal import ConnectAPI
+internal import Patterns
+
+/// Debezium's outbox router, which turns each row inserted into an outbox table into an event of its own topic.
+final class EventRouter: Transformation {
+    private enum UpdateBehavior: String, CaseIterable { case warn, error, fatal }
+    private enum MissingBehavior: String, CaseIterable { case error, ignore }
+    private enum NullBehavior: String, CaseIterable {
+        case ignore
+        case optionalBytes = "optional_bytes"
+    }
+
+    /// An entry of `table.fields.additional.placement`, such as `type:header:eventType`.
+    private struct Placement {
+        enum Target: String { case header, envelope, partition }
+
+        let column: String
+        let target: Target
+        let alias: String
+
+        init(_ text: String) throws(InvalidValue) {
+            let parts = text.split(separator: ":").map(\.trimmedAsInJava)
+            guard (2...3).contains(parts.count),
+                let target = Target(rawValue: parts[1].lowercased())
+            else {
+                throw InvalidValue(
+                    "Each entry must be COLUMN:header, COLUMN:envelope or COLUMN:partition, with an optional :ALIAS."
+                )
+            }
+            (column, self.target, alias) = (
+                parts[0], target, parts.count == 3 ? parts[2] : parts[0]
+            )
+        }
+    }
+
+    private enum Keys {
+        static let id = ConfigKey.string(
+            "table.field.event.id", default: "id", "The column for the header id.")
+        static let key = ConfigKey.string(
+            "table.field.event.key", default: "aggregateid", "The column for the key.")
+        static let payload = ConfigKey.string(
+            "table.field.event.payload", default: "payload", "The column for the value.")
+        static let timestamp = ConfigKey.string(
+            "table.field.event.timestamp", "The column for the timestamp."
+        ).optional()
+        static let version = ConfigKey.string(
+            "table.field.event.schema.version", "The column for the version of the value's schema."
+        ).optional()
+        static let placements = ConfigKey.list(
+            "table.fields.additional.placement", default: [],
+            "Further columns, such as type:header:eventType."
+        ).map { texts throws(InvalidValue) in try texts.map(Placement.init) }
+        static let missing = ConfigKey<MissingBehavior>.choice(
+            "table.field.additional.missing", default: .error,
+            "The reaction to a further column that does not exist.")
+        static let updates = ConfigKey<UpdateBehavior>.choice(
+            "table.op.invalid.behavior", default: .warn,
+            "With fatal, an update is an error. Otherwise it is dropped.")
+        static let expandsJSON = ConfigKey.boolean(
+            "table.expand.json.payload", default: false,
+            "Whether to convert a JSON payload to a struct.")
+        static let nulls = ConfigKey<NullBehavior>.choice(
+            "table.json.payload.null.behavior", default: .ignore,
+            "The representation of null in an expanded payload.")
+        static let route = ConfigKey.string(
+            "route.by.field", default: "aggregatetype", "The column for the topic.")
+        static let pattern = ConfigKey.string(
+            "route.topic.regex", default: "(?<routedByValue>.*)",
+            "The pattern that the routing column must match."
+        ).map { text throws(InvalidValue) in
+            do { return try CapturingPattern(text) } catch { throw InvalidValue("\(error)") }
+        }
+        static let replacement = ConfigKey.string(
+            "route.topic.replacement", default: "outbox.event.${routedByValue}",
+            "The topic, with the pattern's groups.")
+        static let writesTombstones = ConfigKey.boolean(
+            "route.tombstone.on.empty.payload", default: false,
+            "Whether an empty payload becomes a tombstone.")
+    }
+
+    static let plugin = Plugin(
+        PluginDescriptor(
+            className: "io.debezium.transforms.outbox.EventRouter",
+            summary: "Routes the rows of an outbox table to topics.",
+            config: [
+                Keys.id, Keys.key, Keys.payload, Keys.timestamp, Keys.version, Keys.placements,
+                Keys.missing, Keys.updates,
+                Keys.expandsJSON, Keys.nulls, Keys.route, Keys.pattern, Keys.replacement,
+                Keys.writesTombstones,
+            ]),
+        .transformation { EventRouter($0) })
+
+    private let columns:
+        (
+            id: String, key: String, payload: String, route: String, timestamp: String?,
+            version: String?
+        )
+    private let placements: [Placement]
+    private let ignoresMissing: Bool
+    private let failsOnUpdate: Bool
+    private let writesTombstones: Bool
+    private let expansion: JSONExpansion?
+    private let pattern: CapturingPattern
+    private let replacement: Replacement
+
+    private init(_ config: Config) {
+        columns = (
+            config[Keys.id], config[Keys.key], config[Keys.payload], config[Keys.route],
+            config[Keys.timestamp],
+            config[Keys.version]
+        )
+        placements = config[Keys.placements]
+        ignoresMissing = config[Keys.missing] == .ignore
+        failsOnUpdate = config[Keys.updates] == .fatal
+        writesTombstones = config[Keys.writesTombstones]
+        expansion =
+            config[Keys.expandsJSON]
+            ? JSONExpansion(keepsNulls: config[Keys.nulls] == .optionalBytes) : nil
+        pattern = config[Keys.pattern]
+        replacement = Replacement(config[Keys.replacement], for: pattern)
+    }
+
+    func apply(_ input: ConnectRecord) throws(ConnectError) -> ConnectRecord? {
+        guard !input.value.value.isNull else { return nil }
+        guard let envelope = input.value.value.struct, envelope.schema.isChangeEvent else {
+            return input
+        }
+        let isUpdate = envelope["op"] == .string("u")
+        guard !isUpdate || !failsOnUpdate else {
+            throw ConnectError(
+                .data, "A row of the outbox table was updated.",
+                remedy: "Only insert and delete its rows.")
+        }
+        guard !isUpdate, let row = envelope["after"]?.struct else { return nil }
+        guard let route = try column(columns.route, of: row).value.string else {
+            throw ConnectError(
+                .data, "The outbox row's column '\(columns.route)' has no text to name a topic.")
+        }
+        var record = ConnectRecord(
+            topic: try topic(for: route), key: try column(columns.key, of: row),
+            value: try column(columns.payload, of: row),
+            timestamp: try timestamp(of: row) ?? envelope["ts_ms"]?.integer,
+            headers: input.headers + [Header("id", try column(columns.id, of: row))])
+        let isEmpty =
+            record.value.value.isNull || record.value.value.string?.trimmedAsInJava.isEmpty == true
+        // A payload that cannot be expanded stays text, as in Debezium.
+        if let text = record.value.value.string,
+            let expanded = expansion?.expand(text, name: columns.payload)
+        {
+            record.value = expanded
+        }
+        var members = [(name: "payload", contents: record.value)]
+        for placement in placements where !ignoresMissing || row[placement.column] != nil {
+            let contents = try column(placement.column, of: row)
+            switch placement.target {
+            case .header: record.headers.append(Header(placement.alias, contents))
+            case .envelope: members.append((placement.alias, contents))
+            case .partition: record.partition = contents.value.integer.map { Int32(clamping: $0) }
+            }
+        }
+        if isEmpty && writesTombstones {
+            record.value = .null
+        } else if placements.contains(where: { $0.target == .envelope }) {
+            record.value = try wrap(members, row: row, route: route)
+        }
+        return record
+    }
+
+    private func column(_ name: String, of row: Struct) throws(ConnectError) -> SchemaAndValue {
+        guard let field = row.schema.field(name) else {
+            throw ConnectError(
+                .data, "The row \(row.schema) has no column '\(name)'.",
+                remedy:
+                    "Correct the router's settings, or apply it only to the outbox table with a predicate."
+            )
+        }
+        return SchemaAndValue(field.schema, row.valueOrDefault(field))
+    }
+
+    private func topic(for route: String) throws(ConnectError) -> String {
+        do {
+            return try pattern.matches(route)
+                ? pattern.replacing(in: route, with: replacement, all: false) : route
+        } catch {
+            throw ConnectError(.data, "The pattern route.topic.regex cannot be applied: \(error)")
+        }
+    }
+
+    private func timestamp(of row: Struct) throws(ConnectError) -> Int64? {
+        guard let name = columns.timestamp else { return nil }
+        let contents = try column(name, of: row)
+        switch (contents.schema?.name, contents.value) {
+        case (_, .null): return nil
+        case (_, .timestamp(let time)), ("io.debezium.time.Timestamp", .int64(let time)):
+            return time
+        case ("io.debezium.time.MicroTimestamp", .int64(let time)): return time / 1_000
+        case ("io.debezium.time.NanoTimestamp", .int64(let time)): return time / 1_000_000
+        default:
+            throw ConnectError(
+                .data, "The outbox column '\(name)' is not a timestamp without time zone.")
+        }
+    }
+
+    /// Returns a struct of the payload and the further columns. Its name is the row's, with the route before `Value`.
+    private func wrap(
+        _ members: [(name: String, contents: SchemaAndValue)], row: Struct, route: String
+    ) throws(ConnectError) -> SchemaAndValue {
+        guard Set(members.map(\.name)).count == members.count else {
+            throw ConnectError(
+                .config, "Two entries of table.fields.additional.placement have the same name.")
+        }
+        var parts = (row.schema.name ?? "").split(separator: ".").map(String.init)
+        parts.insert(route, at: max(parts.count - 1, 0))
+        var builder = SchemaBuilder(.struct, name: parts.joined(separator: "."))
+        if let name = columns.version {
+            builder.version = try column(name, of: row).value.integer.map { Int32(clamping: $0) }
+        }
+        for member in members {
+            builder.addField(member.name, member.contents.schema ?? .optionalString)
+        }
+        return SchemaAndValue(Struct(builder.build(), values: members.map(\.contents.value)))
+    }
+}

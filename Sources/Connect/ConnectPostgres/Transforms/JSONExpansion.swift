@@ -1,0 +1,100 @@
+internal import ConnectAPI
+internal import TextFormats
+
+/// The conversion of a JSON object to a struct with an inferred schema, for the outbox router.
+struct JSONExpansion {
+    /// An array's elements have different types, or an object has too many members.
+    private struct Mismatch: Error {}
+
+    /// The limit on the fields of a struct, whose conversion takes quadratic time.
+    private static let fieldsMax = 1_000
+
+    /// Whether a null member becomes a field of optional bytes. Otherwise it is left out, like an empty array.
+    let keepsNulls: Bool
+
+    /// Returns nil if the text is not a JSON object, or no schema can be inferred for it.
+    func expand(_ text: String, name: String) -> SchemaAndValue? {
+        do {
+            let json = try JSONValue(parsing: text, options: .init(allowsDuplicateNames: false))
+            guard json.members != nil, let schema = try schema(of: json, name: name) else {
+                return nil
+            }
+            return SchemaAndValue(schema, value(of: json, schema: schema))
+        } catch {
+            return nil
+        }
+    }
+
+    private func schema(of json: JSONValue, name: String) throws(Mismatch) -> Schema? {
+        switch json {
+        case .null: return keepsNulls ? .optionalBytes : nil
+        case .bool: return .optionalBoolean
+        case .string: return .optionalString
+        case .number(let number):
+            return Int32(number.text) != nil
+                ? .optionalInt32 : Int64(number.text) != nil ? .optionalInt64 : .optionalFloat64
+        case .array(let elements):
+            var merged: Schema?
+            var isMixed = false
+            for element in elements where element != .null {
+                guard let next = try schema(of: element, name: name) else { continue }
+                isMixed = isMixed || next != merged ?? next
+                merged = try merge(merged ?? next, next)
+            }
+            // The schema of several different objects is required in Debezium.
+            let isRequired = merged?.kind == .struct && isMixed && !elements.contains(.null)
+            return merged.map { .array(of: $0.modified { $0.isOptional = !isRequired }).optional() }
+        case .object(let members):
+            guard members.count <= Self.fieldsMax else { throw Mismatch() }
+            var builder = SchemaBuilder(.struct, name: name, isOptional: true)
+            for member in members {
+                if let field = try schema(of: member.value, name: "\(name).\(member.name)") {
+                    builder.addField(member.name, field)
+                }
+            }
+            return builder.build()
+        }
+    }
+
+    /// Returns a schema that holds the values of both. Bytes only ever stand for null.
+    private func merge(_ a: Schema, _ b: Schema) throws(Mismatch) -> Schema {
+        if a == b || b.kind == .bytes { return a }
+        if a.kind == .bytes { return b }
+        if let left = a.valueSchema, let right = b.valueSchema {
+            return .array(of: try merge(left, right)).optional()
+        }
+        guard a.kind == .struct, b.kind == .struct else { throw Mismatch() }
+        var builder = SchemaBuilder(.struct, name: a.name, isOptional: true)
+        for field in a.fields {
+            builder.addField(
+                field.name, try merge(field.schema, b.field(field.name)?.schema ?? field.schema))
+        }
+        for field in b.fields where a.field(field.name) == nil {
+            builder.addField(field.name, field.schema)
+        }
+        guard builder.fields.count <= Self.fieldsMax else { throw Mismatch() }
+        return builder.build()
+    }
+
+    private func value(of json: JSONValue, schema: Schema) -> Value {
+        switch json {
+        case .null: .null
+        case .bool(let flag): .boolean(flag)
+        case .string(let text): .string(text)
+        case .number(let number):
+            Int32(number.text).map { .int32($0) } ?? Int64(number.text).map { .int64($0) }
+                ?? .float64(Double(number.text) ?? .nan)
+        case .array(let elements):
+            schema.valueSchema.map { element in
+                .array(elements.map { value(of: $0, schema: element) })
+            } ?? .null
+        case .object:
+            .struct(
+                Struct(
+                    schema,
+                    values: schema.fields.map {
+                        value(of: json[$0.name] ?? .null, schema: $0.schema)
+                    }))
+        }
+    }
+}

@@ -1,0 +1,198 @@
+internal import ConnectAPI
+
+/// A type from `pg_type`, with domains resolved to their base type.
+final class PostgresType: Sendable {
+    let name: String
+    /// The modifier that a domain gives its base type, or -1.
+    let modifier: Int32
+    /// The type of an array's elements.
+    let element: PostgresType?
+    /// The labels of an enum, separated by commas.
+    let labels: String?
+
+    init(name: String, modifier: Int32 = -1, element: PostgresType? = nil, labels: String? = nil) {
+        self.name = name
+        self.modifier = modifier
+        self.element = element
+        self.labels = labels
+    }
+}
+
+/// Debezium's mapping from PostgreSQL types to Connect schemas.
+struct TypeMapper {
+    typealias Mapping = (schema: Schema, decoder: ValueDecoder)
+
+    private static let plainStrings: Set<String> = [
+        "text", "varchar", "bpchar", "char", "name", "citext", "isbn", "inet", "cidr", "macaddr",
+        "macaddr8",
+        "int4range", "int8range", "numrange", "daterange", "tsrange", "tstzrange",
+    ]
+    private static let namedStrings = [
+        "json": "Json", "jsonb": "Json", "xml": "Xml", "uuid": "Uuid", "ltree": "Ltree",
+        "tsvector": "Tsvector",
+    ]
+    /// Debezium treats arrays of these types as unknown.
+    private static let unmappedElements: Set<String> = [
+        "money", "name", "interval", "bit", "varbit", "xml", "point",
+    ]
+
+    private let settings: PostgresSettings
+    /// The fractional digits of `money` in the database's locale.
+    private let moneyScale: Int32
+
+    init(_ settings: PostgresSettings, moneyScale: Int32) {
+        self.settings = settings
+        self.moneyScale = moneyScale
+    }
+
+    /// Returns the required schema and the decoder of a column, or nil if events omit columns of its type.
+    func map(_ type: PostgresType, modifier: Int32) -> Mapping? {
+        if let known = known(type, modifier: modifier) { return known }
+        let mode = settings[PostgresKeys.binaryMode]
+        return settings[PostgresKeys.includesUnknownTypes] ? (mode.schema, .unknown(mode)) : nil
+    }
+
+    /// Returns the precision and the scale in the modifier of `numeric`, or nil if it has none.
+    static func precisionAndScale(_ modifier: Int32) -> (precision: Int32, scale: Int32)? {
+        modifier < 4 ? nil : ((modifier - 4) >> 16, (((modifier - 4) & 0x7FF) ^ 0x400) - 0x400)
+    }
+
+    private func known(_ type: PostgresType, modifier columnModifier: Int32) -> Mapping? {
+        let modifier = columnModifier >= 0 ? columnModifier : type.modifier
+        if let element = type.element {
+            guard !Self.unmappedElements.contains(element.name),
+                let mapping = known(element, modifier: modifier)
+            else { return nil }
+            return (.array(of: mapping.schema.optional()), .array(mapping.decoder))
+        }
+        if let labels = type.labels { return (.debeziumEnum(allowed: labels), .string) }
+        if Self.plainStrings.contains(type.name) { return (.string, .string) }
+        if let name = Self.namedStrings[type.name] {
+            return (.debezium(.string, "data.\(name)"), .string)
+        }
+        if let known = ExtensionType(rawValue: type.name) {
+            return (known.schema, .extended(known))
+        }
+        switch type.name {
+        case "bool": return (.boolean, .boolean)
+        case "int2": return (.int16, .int16)
+        case "int4": return (.int32, .int32)
+        case "int8", "oid": return (.int64, .int64)
+        case "float4": return (.float32, .float32)
+        case "float8": return (.float64, .float64)
+        case "bytea":
+            return (
+                settings[PostgresKeys.binaryMode].schema, .bytea(settings[PostgresKeys.binaryMode])
+            )
+        case "numeric": return numeric(modifier)
+        case "money": return money()
+        case "point": return (.point, .point)
+        case "bit", "varbit":
+            guard modifier != 1 else { return (.boolean, .boolean) }
+            let length = String(modifier < 0 ? .max : modifier)
+            return (
+                Schema.debezium(.bytes, "data.Bits").modified { $0.setParameter("length", length) },
+                .bits
+            )
+        case "hstore":
+            let isMap = settings[PostgresKeys.hstoreMode] == .map
+            let schema: Schema =
+                isMap
+                ? .map(keys: .string, values: .optionalString) : .debezium(.string, "data.Json")
+            return (schema, .hstore(asMap: isMap))
+        default: return temporal(type.name, digits: modifier < 0 ? 6 : Int(modifier))
+        }
+    }
+
+    private func numeric(_ modifier: Int32) -> Mapping {
+        switch settings[PostgresKeys.decimalMode] {
+        case .double: return (.float64, .float64)
+        case .string: return (.string, .decimalText)
+        case .precise:
+            guard let (precision, scale) = Self.precisionAndScale(modifier) else {
+                return (.variableScaleDecimal, .variableScaleDecimal)
+            }
+            let schema = Schema.decimal(scale: scale).modified {
+                $0.setParameter("connect.decimal.precision", String(precision))
+            }
+            return (schema, .decimal(scale: scale))
+        }
+    }
+
+    private func money() -> Mapping {
+        let (mode, scale) = (
+            settings[PostgresKeys.decimalMode], Int32(settings[PostgresKeys.moneyDigits])
+        )
+        let schema: Schema =
+            mode == .precise ? .decimal(scale: scale) : mode == .double ? .float64 : .string
+        return (schema, .money(mode, localeScale: moneyScale, scale: scale))
+    }
+
+    private func temporal(_ name: String, digits: Int) -> Mapping? {
+        let mode = settings[PostgresKeys.timeMode]
+        let unit: TimeUnit =
+            switch mode {
+            case .adaptive: digits <= 3 ? .milliseconds : .microseconds
+            case .adaptiveTimeMicroseconds:
+                digits <= 3 && name != "time" ? .milliseconds : .microseconds
+            case .connect: .connect
+            case .isostring: .text
+            case .microseconds: .microseconds
+            case .nanoseconds: .nanoseconds
+            }
+        let kind: Schema.Kind = unit == .text ? .string : .int64
+        switch name {
+        case "date":
+            let schema: Schema =
+                unit == .text ? .debezium(.string, "time.IsoDate") : .debezium(.int32, "time.Date")
+            return (unit == .connect ? .date : schema, .date(unit))
+        case "time":
+            let schema = Schema.debezium(
+                unit == .milliseconds ? .int32 : kind, "time.\(unit.prefix)Time")
+            return (unit == .connect ? .time : schema, .time(unit))
+        case "timestamp":
+            return (
+                unit == .connect ? .timestamp : .debezium(kind, "time.\(unit.prefix)Timestamp"),
+                .timestamp(unit)
+            )
+        case "timestamptz":
+            return (.debezium(.string, "time.ZonedTimestamp"), .zonedTimestamp(digits: digits))
+        case "timetz": return (.debezium(.string, "time.ZonedTime"), .zonedTime)
+        case "interval":
+            let isText = settings[PostgresKeys.intervalMode] == .string
+            let schema: Schema =
+                isText
+                ? .debezium(.string, "time.Interval") : .debezium(.int64, "time.MicroDuration")
+            return (schema, .interval(asText: isText))
+        default: return nil
+        }
+    }
+}
+
+extension Schema {
+    /// Returns version 1 of the schema `io.debezium.NAME`.
+    static func debezium(_ kind: Kind, _ name: String) -> Schema {
+        SchemaBuilder(kind, name: "io.debezium." + name, version: 1).build()
+    }
+
+    /// Returns version 1 of the struct schema `io.debezium.NAME`.
+    static func debezium(
+        _ name: String, doc: String? = nil, _ fields: KeyValuePairs<String, Schema>
+    ) -> Schema {
+        Schema.struct(name: "io.debezium." + name, fields).modified {
+            $0.version = 1
+            $0.doc = doc
+        }
+    }
+
+    static func debeziumEnum(allowed labels: String) -> Schema {
+        debezium(.string, "data.Enum").modified { $0.setParameter("allowed", labels) }
+    }
+
+    static let variableScaleDecimal = debezium(
+        "data.VariableScaleDecimal", doc: "Variable scaled decimal",
+        ["scale": .int32, "value": .bytes])
+    static let point = debezium(
+        "data.geometry.Point", doc: "Geometry (POINT)",
+        ["x": .float64, "y": .float64, "wkb": .optionalBytes, "srid": .optionalInt32])
+}

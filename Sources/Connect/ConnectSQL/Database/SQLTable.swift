@@ -1,0 +1,92 @@
+internal import SQLClient
+
+/// The name of a table, with any database and schema before it.
+struct SQLTable: Hashable, CustomStringConvertible {
+    var parts: [String]
+
+    var name: String { parts.last ?? "" }
+    var description: String { parts.joined(separator: ".") }
+
+    func sql(_ product: SQLProduct) -> String { parts.map(product.quoted).joined(separator: ".") }
+}
+
+/// A column of a table.
+struct TableColumn {
+    var name: String
+    var kind: SQLColumn.Kind
+    var isRequired = false
+    var isAutoIncrement = false
+}
+
+extension [TableColumn] {
+    /// Returns the column with this name, or else one whose name differs only in case.
+    func index(named name: String) -> Int? {
+        firstIndex { $0.name == name } ?? firstIndex { $0.name.lowercased() == name.lowercased() }
+    }
+}
+
+extension SQLConnection {
+    /// Returns the columns of a table or view, or nil if it does not exist.
+    func columns(of table: SQLTable) throws(SQLError) -> [TableColumn]? {
+        let query: SQLStatement =
+            switch product {
+            case .postgres:
+                """
+                SELECT attname, attnotnull, attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE 'nextval(%'
+                FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+                WHERE attrelid = to_regclass(\(table.sql(product))) AND attnum > 0 AND NOT attisdropped
+                """
+            case .mariaDB:
+                """
+                SELECT column_name, is_nullable = 'NO', extra LIKE '%auto_increment%' FROM information_schema.columns
+                WHERE table_name = \(table.name)
+                    AND table_schema = COALESCE(\(table.parts.dropLast().last.map(SQLValue.text) ?? .null), DATABASE())
+                """
+            case .sqlite:
+                """
+                SELECT name, "notnull" OR (pk AND upper(type) = 'INTEGER'), pk AND upper(type) = 'INTEGER'
+                FROM pragma_table_info(\(table.name))
+                """
+            }
+        let properties = try rows(query).filter { $0.count == 3 }
+        guard !properties.isEmpty else { return nil }
+        return try columns(in: table.sql(product)).map { column in
+            let row = properties.first { $0[0].text == column.name }
+            return TableColumn(
+                name: column.name, kind: column.kind, isRequired: row?[1].isTrue ?? false,
+                isAutoIncrement: row?[2].isTrue ?? false)
+        }
+    }
+
+    /// Returns the columns of an item of a FROM clause.
+    func columns(in source: String) throws(SQLError) -> [TableColumn] {
+        let columns = try start("SELECT * FROM \(sql: source) WHERE 1 = 0")
+        while try nextRow() != nil {}
+        return columns.map { TableColumn(name: $0.name, kind: $0.kind) }
+    }
+
+    /// Returns the tables of the given JDBC types, such as `VIEW`, in the schemas that match a LIKE pattern.
+    func tables(types: [String], schemaPattern: String?) throws(SQLError) -> [SQLTable] {
+        let pattern = schemaPattern.map(SQLValue.text) ?? .null
+        let query: SQLStatement =
+            switch product {
+            case .postgres:
+                """
+                SELECT CASE relkind WHEN 'r' THEN 'TABLE' WHEN 'p' THEN 'PARTITIONED TABLE' WHEN 'v' THEN 'VIEW'
+                    WHEN 'm' THEN 'MATERIALIZED VIEW' WHEN 'f' THEN 'FOREIGN TABLE' END, nspname, relname
+                FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+                WHERE nspname LIKE COALESCE(\(pattern), '%') AND nspname !~ '^pg_|^information_schema$' ORDER BY 2, 3
+                """
+            case .mariaDB:
+                """
+                SELECT IF(table_type = 'VIEW', 'VIEW', 'TABLE'), table_schema, table_name FROM information_schema.tables
+                WHERE IFNULL(table_schema LIKE \(pattern), table_schema = DATABASE()) ORDER BY 2, 3
+                """
+            case .sqlite:
+                "SELECT upper(type), name FROM sqlite_master WHERE name NOT GLOB 'sqlite_*' ORDER BY 2"
+            }
+        return try rows(query).filter { types.contains($0.first?.text ?? "") }.map {
+            SQLTable(parts: $0.dropFirst().compactMap(\.text))
+        }
+    }
+}

@@ -1,0 +1,117 @@
+internal import ConnectAPI
+
+/// A part of a record that becomes a column.
+struct SinkField {
+    enum Origin {
+        case topic, partition, offset
+        /// The whole key, which is not a struct.
+        case key
+        case keyField(Field)
+        case valueField(Field)
+    }
+
+    let name: String
+    let schema: Schema
+    let origin: Origin
+    let isKey: Bool
+
+    func value(in sinkRecord: SinkRecord) -> Value {
+        let record = sinkRecord.record
+        return switch origin {
+        case .topic: .string(record.topic)
+        case .partition: .int32(record.partition ?? sinkRecord.origin.partition)
+        case .offset: .int64(sinkRecord.offset)
+        case .key: record.key.value
+        case .keyField(let field): record.key.value.struct?.values[field.index] ?? .null
+        case .valueField(let field): record.value.value.struct?.values[field.index] ?? .null
+        }
+    }
+
+    /// Returns the key's fields and then the others, for the records of one shape.
+    static func fields(of shape: RecordShape, settings: SinkSettings) throws(ConnectError)
+        -> [SinkField]
+    {
+        let keys = try keyFields(of: shape, settings: settings)
+        guard !shape.isDelete else { return keys }
+        guard let schema = shape.value, schema.kind == .struct else {
+            throw ConnectError(
+                .data, "The record's value is not a struct with a schema.",
+                remedy:
+                    "Use a converter that provides schemas, such as JsonConverter with schemas.enable=true."
+            )
+        }
+        let selected = settings[SinkSettings.valueFields]
+        let others = schema.fields.filter { field in
+            !keys.contains { $0.name == field.name }
+                && (selected.isEmpty || selected.contains(field.name))
+        }
+        guard !keys.isEmpty || !others.isEmpty else {
+            throw ConnectError(.data, "The record has no field to write.")
+        }
+        return keys
+            + others.map {
+                SinkField(name: $0.name, schema: $0.schema, origin: .valueField($0), isKey: false)
+            }
+    }
+
+    private static func keyFields(of shape: RecordShape, settings: SinkSettings)
+        throws(ConnectError) -> [SinkField]
+    {
+        let (mode, names) = (settings[SinkSettings.keyMode], settings[SinkSettings.keyFields])
+        switch mode {
+        case .noKey: return []
+        case .kafka:
+            let names =
+                names.count == 3
+                ? names : ["__connect_topic", "__connect_partition", "__connect_offset"]
+            let parts: [(Schema, Origin)] = [
+                (.string, .topic), (.int32, .partition), (.int64, .offset),
+            ]
+            return zip(names, parts).map {
+                SinkField(name: $0, schema: $1.0, origin: $1.1, isKey: true)
+            }
+        case .recordKey, .recordValue:
+            let part = mode == .recordKey ? "key" : "value"
+            guard let schema = mode == .recordKey ? shape.key : shape.value else {
+                throw ConnectError(
+                    .data, "The record's \(part) is null or has no schema.",
+                    remedy: "Change pk.mode or the converter.")
+            }
+            if mode == .recordKey, schema.kind != .struct {
+                guard names.count == 1 else {
+                    throw ConnectError(
+                        .data, "The record's key is not a struct.",
+                        remedy: "Name its column in pk.fields.")
+                }
+                return [SinkField(name: names[0], schema: schema, origin: .key, isKey: true)]
+            }
+            let fields = names.isEmpty ? schema.fields : names.compactMap(schema.field)
+            guard !fields.isEmpty, fields.count >= names.count else {
+                throw ConnectError(
+                    .data, "The record's \(part) lacks a field of the primary key.",
+                    remedy: "Correct pk.fields.")
+            }
+            return fields.map {
+                SinkField(
+                    name: $0.name, schema: $0.schema,
+                    origin: mode == .recordKey ? .keyField($0) : .valueField($0), isKey: true)
+            }
+        }
+    }
+}
+
+/// The properties of a record that determine its statement.
+struct RecordShape: Hashable {
+    let topic: String
+    let key: Schema?
+    let value: Schema?
+    let isDelete: Bool
+
+    init(_ record: ConnectRecord) {
+        topic = record.topic
+        isDelete = record.value.value.isNull
+        // A struct's own schema describes its values, whatever a transform has declared.
+        key = record.key.value.isNull ? nil : record.key.value.struct?.schema ?? record.key.schema
+        value = record.value.value.struct?.schema
+    }
+}

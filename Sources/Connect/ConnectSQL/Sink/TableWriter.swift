@@ -1,0 +1,167 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// One connection of the sink. It creates and alters tables, and writes records in their order.
+final class TableWriter {
+    private static let plansMax = 1_000
+    /// The limit on the parameters of one statement, well below MariaDB's `max_allowed_packet`.
+    private static let statementBytesMax = 1 << 20
+
+    private let connection: any SQLConnection
+    private let settings: SinkSettings
+    private let encoder: ValueEncoder
+    private let log: PluginLog
+    private var plans: [RecordShape: WritePlan] = [:]
+
+    init(_ connection: any SQLConnection, settings: SinkSettings, log: PluginLog) {
+        self.connection = connection
+        self.settings = settings
+        self.log = log
+        encoder = ValueEncoder(database: settings.database)
+    }
+
+    /// Writes records in one transaction. After an error of the kind `data`, nothing has been written.
+    func write(_ records: [SinkRecord]) throws {
+        // MariaDB commits at every DDL statement, so all of them precede the transaction.
+        let rows = try records.compactMap { record in
+            try plan(for: RecordShape(record.record)).map { ($0, try $0.row(record)) }
+        }
+        try connection.execute(connection.product == .sqlite ? "BEGIN IMMEDIATE" : "BEGIN")
+        do {
+            var rest = rows[...]
+            while !rest.isEmpty { rest = rest.dropFirst(try writePrefix(of: rest)) }
+            try connection.execute("COMMIT")
+        } catch let error as SQLError where error.kind == .data {
+            try connection.execute("ROLLBACK")
+            throw error
+        }
+    }
+
+    /// Writes as many of the first rows as fit in one statement, and returns their number.
+    private func writePrefix(of rows: ArraySlice<(WritePlan, [SQLValue])>) throws -> Int {
+        let (plan, first) = rows[rows.startIndex]
+        if plan.isPartial(first) {
+            try connection.execute(plan.update(first))
+            if connection.affectedRows == 0, plan.operation == .upsert {
+                try connection.execute(plan.statement([first]))
+            }
+            return 1
+        }
+        var (batch, keys, bytes): ([[SQLValue]], Set<ArraySlice<SQLValue>>, Int) = ([], [], 0)
+        for (next, row) in rows.prefix(plan.rowsMax) {
+            // PostgreSQL rejects an upsert that has one key twice.
+            guard next === plan, bytes < Self.statementBytesMax, !plan.isPartial(row),
+                plan.operation != .upsert || keys.insert(row[..<plan.keyCount]).inserted
+            else { break }
+            batch.append(row)
+            bytes = row.reduce(bytes) { $0 + $1.size }
+        }
+        try connection.execute(plan.statement(batch))
+        return batch.count
+    }
+
+    /// Returns nil for a delete from a table that the sink has not created yet.
+    private func plan(for shape: RecordShape) throws -> WritePlan? {
+        if let plan = plans[shape] { return plan }
+        guard !shape.isDelete || settings[SinkSettings.deletes] else {
+            throw ConnectError(
+                .data, "The record's value is null.",
+                remedy: "Set delete.enabled=true, or filter out tombstones.")
+        }
+        let (table, fields) = (
+            settings.table(for: shape.topic), try SinkField.fields(of: shape, settings: settings)
+        )
+        let existing = try connection.columns(of: table)
+        if existing == nil, shape.isDelete, settings[SinkSettings.creates] { return nil }
+        var columns = try existing ?? create(table, fields: fields)
+        for field in fields where columns.index(named: field.name) == nil {
+            columns = try add(field, to: table)
+        }
+        let indexes = fields.compactMap { columns.index(named: $0.name) }
+        guard Set(indexes).count == fields.count else {
+            throw ConnectError(
+                .data, "The record's fields do not have distinct columns in \(table).",
+                remedy: "Rename them with a transform.")
+        }
+        let plan = WritePlan(
+            table: table, fields: fields, targets: indexes.map { columns[$0] },
+            isDelete: shape.isDelete, settings: settings)
+        if plans.count >= Self.plansMax { plans.removeAll() }
+        plans[shape] = plan
+        return plan
+    }
+
+    private func create(_ table: SQLTable, fields: [SinkField]) throws -> [TableColumn] {
+        guard settings[SinkSettings.creates] else {
+            throw ConnectError(
+                .failed, "The table \(table) does not exist.",
+                remedy: "Create it, correct table.name.format, or set auto.create=true.")
+        }
+        var parts = try fields.map { try definition(of: $0, allowsRequired: true) }
+        let key = fields.filter(\.isKey).map(quotedName)
+        if !key.isEmpty { parts.append("PRIMARY KEY (\(key.joined(separator: ", ")))") }
+        let options = connection.product == .mariaDB ? " CHARACTER SET utf8mb4" : ""
+        return try alter(
+            table,
+            "CREATE TABLE \(table.sql(connection.product)) (\(parts.joined(separator: ", ")))\(options)"
+        ) { _ in true }
+    }
+
+    private func add(_ field: SinkField, to table: SQLTable) throws -> [TableColumn] {
+        guard settings[SinkSettings.evolves], !field.isKey else {
+            throw ConnectError(
+                .data, "The table \(table) has no column '\(field.name)'.",
+                remedy: field.isKey
+                    ? "Correct pk.fields or the table's key."
+                    : "Add the column, or set auto.evolve=true.")
+        }
+        let column = try definition(of: field, allowsRequired: false)
+        return try alter(table, "ALTER TABLE \(table.sql(connection.product)) ADD COLUMN \(column)")
+        { $0.index(named: field.name) != nil }
+    }
+
+    /// Runs DDL and returns the table's columns. It ignores an error if another task has just made the same change.
+    private func alter(_ table: SQLTable, _ sql: String, isDone: ([TableColumn]) -> Bool) throws
+        -> [TableColumn]
+    {
+        let outcome = Result { () throws(SQLError) in try connection.execute(SQLStatement(sql: sql))
+        }
+        if case .failure(let error) = outcome, error.kind != .statement, error.kind != .data {
+            throw error
+        }
+        if let columns = try connection.columns(of: table), isDone(columns) {
+            log.info("tableChanged", ["statement": sql])
+            return columns
+        }
+        try outcome.get()
+        throw ConnectError(
+            .failed, "The database has shortened a name in: \(sql).",
+            remedy: "Use shorter table and field names.")
+    }
+
+    /// Existing rows have no value for an added column, so only a new table has required columns.
+    private func definition(of field: SinkField, allowsRequired: Bool) throws(ConnectError)
+        -> String
+    {
+        guard let type = encoder.columnType(field.schema, isKey: field.isKey) else {
+            throw ConnectError(
+                .data,
+                "The field '\(field.name)' has the type \(field.schema), for which the database has no column type.",
+                remedy:
+                    "Use a transform such as ExtractNewRecordState or Flatten, or leave it out of fields.whitelist."
+            )
+        }
+        var sql = "\(quotedName(field)) \(type.sql)"
+        if let value = encoder.parameter(
+            field.schema.defaultValue, schema: field.schema, kind: type.kind), value != .null
+        {
+            sql += " DEFAULT \(encoder.literal(value))"
+        }
+        return sql
+            + (allowsRequired && (field.isKey || !field.schema.isOptional) ? " NOT NULL" : "")
+    }
+
+    private func quotedName(_ field: SinkField) -> String {
+        connection.product.quoted(settings.database.storedName(field.name))
+    }
+}

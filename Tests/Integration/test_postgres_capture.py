@@ -1,0 +1,354 @@
+"""Tests that change data capture from PostgreSQL loses nothing under concurrent writes, crashes and operator errors."""
+
+import json
+import os
+import random
+import signal
+import subprocess
+import threading
+
+from databases import PostgreSQL, eventually
+from standalone_worker import WorkerTestCase
+
+ITEMS = "CREATE TABLE items (id int PRIMARY KEY, version int NOT NULL DEFAULT 0);"
+SIGNALS = "CREATE TABLE signals (id serial PRIMARY KEY, type text, data text);"
+
+
+class Writer(threading.Thread):
+    """Runs random inserts, updates and deletes on `items` until it is stopped. Versions only ever increase."""
+
+    def __init__(self, postgres, database, keys):
+        super().__init__()
+        self.postgres, self.database, self.keys = postgres, database, keys
+        self.random, self.stopping, self.rounds = random.Random(1), threading.Event(), 0
+        postgres.sql("CREATE SEQUENCE versions", database)
+        self.start()
+
+    def statement(self):
+        key = self.random.randrange(self.keys)
+        if self.random.random() < 0.2:
+            return f"DELETE FROM items WHERE id = {key};"
+        return (f"INSERT INTO items (id, version) VALUES ({key}, nextval('versions')) "
+                "ON CONFLICT (id) DO UPDATE SET version = EXCLUDED.version;")
+
+    def run(self):
+        while not self.stopping.wait(0.02):
+            # A failure is expected while a test has the server down.
+            done = subprocess.run(self.postgres.client(self.database), text=True, capture_output=True,
+                                  input="\n".join(self.statement() for _ in range(20)))
+            self.rounds += done.returncode == 0
+
+    def wait_for_rounds(self, count=3):
+        target = self.rounds + count
+        eventually(lambda: self.rounds >= target, "the writer")
+
+    def stop(self):
+        self.stopping.set()
+        self.join()
+
+
+class CaptureTestCase(WorkerTestCase):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.postgres = cls.start_database(PostgreSQL)
+
+    def prepare(self, name, setup=ITEMS, rows=0, **settings):
+        self.name, self.topic = name, f"{name}.public.items"
+        self.postgres.sql(f"CREATE DATABASE {name}")
+        self.sql(f"{setup} INSERT INTO items (id) SELECT generate_series(1, {rows})")
+        self.config = {**self.postgres.debezium_settings(name), "status.update.interval.ms": "200",
+                       "key.converter": "org.apache.kafka.connect.json.JsonConverter",
+                       "key.converter.schemas.enable": "false",
+                       "value.converter": "org.apache.kafka.connect.json.JsonConverter",
+                       "value.converter.schemas.enable": "false",
+                       **{key.replace("_", "."): str(value) for key, value in settings.items()}}
+
+    def start(self):
+        self.create(self.name, self.config)
+
+    def start_streaming(self):
+        self.start()
+        self.wait(lambda: self.worker.offset(self.name).keys() & {"lsn", "snapshot"} == {"lsn"}, "the stream")
+
+    def start_writer(self, keys):
+        writer = Writer(self.postgres, self.name, keys)
+        self.addCleanup(writer.stop)
+        return writer
+
+    def sql(self, statements):
+        return self.postgres.sql(statements, self.name)
+
+    def wait(self, condition, what):
+        return self.worker.wait(self.name, condition, what)
+
+    def slot(self, column):
+        return self.sql(f"SELECT {column} FROM pg_replication_slots WHERE slot_name = '{self.name}'")[0][0]
+
+    def stop_connector(self):
+        self.worker.request("PUT", f"/connectors/{self.name}/stop")
+        eventually(lambda: self.slot("active") == "f", "the slot to be released")
+
+    def resume_connector(self):
+        self.worker.request("PUT", f"/connectors/{self.name}/resume")
+
+    def events(self):
+        return [json.loads(record.value()) for record in self.reader.read(self.topic) if record.value()]
+
+    def replayed(self):
+        """Returns the versions by ID that result from applying all events."""
+        rows = {}
+        for event in self.events():
+            if event["after"]:
+                rows[event["after"]["id"]] = event["after"]["version"]
+            else:
+                rows.pop(event["before"]["id"], None)
+        return rows
+
+    def assert_converges(self):
+        expected = {int(key): int(version) for key, version in self.sql("SELECT id, version FROM items")}
+        eventually(lambda: self.replayed() == expected, lambda: f"equal rows\n{self.worker.log()[-2000:]}", 180)
+
+    def assert_versions_never_decrease(self):
+        latest = {}
+        for row in (event["after"] for event in self.events() if event["after"]):
+            self.assertGreaterEqual(row["version"], latest.get(row["id"], 0), row)
+            latest[row["id"]] = row["version"]
+
+    def assert_no_duplicates(self):
+        rows = [(event["after"]["id"], event["after"]["version"]) for event in self.events() if event["after"]]
+        self.assertEqual(len(rows), len(set(rows)))
+
+
+class Snapshots(CaptureTestCase):
+    def test_hand_over_under_concurrent_writes_has_no_gap_and_no_duplicate(self):
+        self.prepare("handover", rows=3000)
+        writer = self.start_writer(4000)
+        writer.wait_for_rounds()
+        self.start_streaming()
+        writer.wait_for_rounds()
+        writer.stop()
+        self.assert_converges()
+        self.assert_no_duplicates()
+        self.assertEqual({event["op"] for event in self.events()}, {"r", "c", "u", "d"})
+
+    def test_initial_snapshot_resumes_after_a_crash_and_shows_progress(self):
+        # The query stalls at a row while the table `gate` has one. Padding makes the server flush its output.
+        self.prepare("resume", rows=3000, max_batch_size=100, table_include_list="public.items", setup=ITEMS + """
+            CREATE SEQUENCE gate; ALTER TABLE items ADD padding text DEFAULT repeat('x', 50);
+            CREATE FUNCTION stall(id int) RETURNS bool LANGUAGE plpgsql STABLE AS $$ BEGIN
+                WHILE id = 2000 AND NOT (SELECT is_called FROM gate) LOOP PERFORM pg_sleep(0.05); END LOOP;
+                RETURN true; END $$;""", snapshot_select_statement_overrides="public.items",
+            snapshot_select_statement_overrides_public_items="SELECT * FROM items WHERE stall(id)",
+            database_initial_statements="SET enable_sort = off")
+        self.start()
+        self.wait(lambda: json.loads(self.worker.offset("resume").get("snapshot_requests", '[{"rows": 0}]'))[0]["rows"]
+                  > 1000, "a part of the snapshot")
+        status = json.dumps(self.worker.request("GET", "/connectors/resume/status")[1])
+        self.assertIn("initial snapshot of public.items", status)
+        self.worker.kill()
+        self.sql("DELETE FROM items WHERE id IN (1, 2500); UPDATE items SET version = 1 WHERE id IN (2, 2501);"
+                 "UPDATE items SET version = 2 WHERE id = 2501; SELECT nextval('gate')")
+        self.worker.start()
+        self.start()
+        self.assert_converges()
+        self.assertEqual(sum(event["op"] == "r" and event["after"]["id"] <= 1000 for event in self.events()), 1000)
+        self.assert_versions_never_decrease()
+
+    def test_incremental_snapshot_interleaves_with_the_stream_and_survives_a_restart(self):
+        self.prepare("chunks", setup=ITEMS + SIGNALS, rows=3000, snapshot_mode="no_data",
+                     signal_data_collection="public.signals", incremental_snapshot_chunk_size=20)
+        self.start_streaming()
+        writer = self.start_writer(3000)
+        self.sql("""INSERT INTO signals (type, data) VALUES ('execute-snapshot', 'not JSON'),
+            ('execute-snapshot', '{"data-collections": ["public.items"],
+                "additional-conditions": [{"data-collection": ".*", "filter": "no_such_column"}]}'),
+            ('execute-snapshot', '{"data-collections": ["public.it.*"]}')""")
+        self.wait(lambda: any(event["op"] == "r" for event in self.events()), "the first chunk")
+        self.stop_connector()
+        self.resume_connector()
+        writer.wait_for_rounds(10)
+        writer.stop()
+        self.assert_converges()
+        self.assert_versions_never_decrease()
+        reads = [event for event in self.events() if event["op"] == "r"]
+        self.assertEqual({event["source"]["snapshot"] for event in reads}, {"incremental"})
+        self.assertEqual(len(reads), len({event["after"]["id"] for event in reads}))
+
+    def test_paused_snapshot_waits_and_its_filter_selects_rows(self):
+        self.prepare("pause", setup=ITEMS + SIGNALS, rows=50, snapshot_mode="no_data",
+                     signal_data_collection="public.signals", incremental_snapshot_chunk_size=5)
+        self.start_streaming()
+        self.sql("""INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{"data-collections": ["public.items"],
+            "additional-conditions": [{"data-collection": "public.items", "filter": "id <= 10"}]}'),
+            ('pause-snapshot', NULL); INSERT INTO items VALUES (99)""")
+        self.wait(lambda: '"paused":true' in self.worker.offset("pause").get("snapshot_requests", ""), "the pause")
+        self.assertEqual([event["op"] for event in self.wait(self.events, "the insert")], ["c"])
+        self.sql("INSERT INTO signals (type) VALUES ('resume-snapshot')")
+        self.wait(lambda: "snapshot_requests" not in self.worker.offset("pause"), "the end of the snapshot")
+        self.assertEqual([event["after"]["id"] for event in self.events()], [99, *range(1, 11)])
+
+    def test_initial_only_reads_the_rows_without_a_slot(self):
+        self.prepare("once", rows=5, snapshot_mode="initial_only")
+        self.start()
+        self.assert_converges()
+        self.assertEqual(self.sql("SELECT 1 FROM pg_replication_slots WHERE slot_name = 'once'"), [])
+
+
+class Streaming(CaptureTestCase):
+    def test_slot_advances_while_only_another_database_changes(self):
+        self.prepare("quiet")
+        self.start_streaming()
+        (end,), = self.postgres.sql("CREATE TABLE busy AS SELECT generate_series(1, 5000); SELECT pg_current_wal_lsn()")
+        self.wait(lambda: self.slot(f"confirmed_flush_lsn >= '{end}'") == "t", "the slot to advance")
+        self.assertEqual(self.reader.topics("quiet."), [])
+        # The offset has advanced with the slot, so a restart finds no gap.
+        self.stop_connector()
+        self.sql("INSERT INTO items VALUES (1)")
+        self.resume_connector()
+        self.assert_converges()
+
+    def test_restarts_of_the_server_lose_and_repeat_nothing(self):
+        self.prepare("restarts", rows=10)
+        self.start_streaming()
+        writer = self.start_writer(100)
+        # A fast shutdown completes only after the connector has confirmed all WAL.
+        for shutdown in (signal.SIGQUIT, signal.SIGINT):
+            writer.wait_for_rounds()
+            eventually(lambda: self.slot("active") == "t", "the connector to reconnect")
+            self.postgres.halt(shutdown)
+            self.postgres.start()
+        writer.wait_for_rounds()
+        writer.stop()
+        self.assert_converges()
+        self.assert_no_duplicates()
+
+    def test_resumes_between_rows_that_share_an_lsn(self):
+        self.prepare("copied", lsn_flush_mode="manual")
+        self.start_streaming()
+        start = self.worker.offset("copied")["lsn_commit"]
+        self.sql("COPY items (id) FROM STDIN;\n" + "".join(f"{n}\n" for n in range(1, 6)) + "\\.\n")
+        self.assert_converges()
+        sources = [event["source"] for event in self.events()]
+        self.assertEqual(len({source["lsn"] for source in sources}), 1)
+        debezium = {"lsn": sources[0]["lsn"], "lsn_proc": sources[0]["lsn"], "lsn_commit": start,
+                    "txId": sources[0]["txId"], "messageType": "INSERT", "ts_usec": 1}
+        for offset, expected in (({**debezium, "lsn_events": 3}, [4, 5]), (debezium, [2, 3, 4, 5])):
+            self.stop_connector()
+            count = len(self.events())
+            body = {"offsets": [{"partition": {"server": "copied"}, "offset": offset}]}
+            eventually(lambda: self.worker.request("PATCH", "/connectors/copied/offsets", body)[0] == 200, "the patch")
+            self.resume_connector()
+            self.wait(lambda: [event["after"]["id"] for event in self.events()[count:]][-1:] == [5], "the rows")
+            self.assertEqual([event["after"]["id"] for event in self.events()[count:]], expected)
+
+    def test_missing_or_advanced_slot_fails_the_task_until_a_snapshot_is_allowed(self):
+        for name, action, message in (
+                ("dropped", "pg_drop_replication_slot('dropped')", "does not exist"),
+                ("advanced", "pg_replication_slot_advance('advanced', pg_current_wal_lsn())", "ahead of the offset")):
+            with self.subTest(name):
+                self.prepare(name)
+                self.start_streaming()
+                self.stop_connector()
+                self.sql(f"INSERT INTO items VALUES (1); SELECT {action}")
+                self.resume_connector()
+                failure = eventually(lambda: self.worker.failure(name), "the task to fail")
+                self.assertIn(message, failure)
+                self.assertIn("snapshot.mode=when_needed", failure)
+                self.worker.create(name, {**self.config, "snapshot.mode": "when_needed"})
+                self.assert_converges()
+
+    def test_change_that_is_older_than_the_catalog_keeps_its_values(self):
+        self.prepare("older", setup=ITEMS + "ALTER TABLE items ADD note text, ADD gone int;")
+        self.start_streaming()
+        self.stop_connector()
+        self.sql("INSERT INTO items VALUES (1, 0, NULL, 7); UPDATE items SET note = 'n';"
+                 "ALTER TABLE items ALTER note SET NOT NULL, DROP gone")
+        self.resume_connector()
+        self.wait(lambda: len(self.events()) == 2, "the changes")
+        self.assertEqual(self.events()[0]["after"], {"id": 1, "version": 0, "note": None, "gone": 7})
+
+    def test_filtered_publication_replica_identity_and_heartbeats(self):
+        self.prepare("options", setup=ITEMS + "CREATE TABLE other (n int);", rows=1, table_include_list="public.items",
+                     publication_autocreate_mode="filtered", replica_identity_autoset_values="public.items:FULL",
+                     heartbeat_interval_ms=100, heartbeat_action_query="INSERT INTO other VALUES (1)")
+        self.start_streaming()
+        self.sql("UPDATE items SET version = 1")
+        self.assert_converges()
+        self.assertEqual(self.events()[-1]["before"], {"id": 1, "version": 0})
+        self.assertEqual(self.sql("SELECT tablename FROM pg_publication_tables"), [["items"]])
+        self.wait(lambda: self.reader.read("__debezium-heartbeat.options"), "a heartbeat")
+        self.assertTrue(self.sql("SELECT n FROM other"))
+
+    def test_invalid_settings_are_rejected_with_their_cause(self):
+        self.prepare("invalid")
+        for change, message in (({"database.password": "wrong-secret"}, "password authentication failed"),
+                                ({"database.dbname": "absent"}, "does not exist"),
+                                ({"database.sslmode": "require"}, "TLS mode"), ({"plugin.name": "x"}, "Only pgoutput"),
+                                ({"table.include.list": "("}, "regular expression"),
+                                ({"column.mask.hash.MD5.with.salt.x": "a"}, "does not support")):
+            status, body = self.worker.request("PUT", "/connectors/invalid/config", {**self.config, **change})
+            self.assertEqual(status, 400, change)
+            self.assertIn(message, body["message"])
+            self.assertNotIn("wrong-secret", body["message"] + self.worker.log())
+
+
+class Security(CaptureTestCase):
+    def test_verifies_the_servers_certificate_and_streams_over_tls(self):
+        for name in ("server", "other"):
+            key, certificate = (os.path.join(self.postgres.data, f"{name}.{kind}") for kind in ("key", "crt"))
+            subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                            "-subj", "/CN=127.0.0.1", "-keyout", key, "-out", certificate], check=True,
+                           capture_output=True)
+            self.postgres.give(key)
+        self.postgres.kill()
+        self.postgres.settings["ssl"] = "on"
+        self.postgres.start()
+        self.prepare("tls", rows=2000, database_sslmode="verify-full", database_sslrootcert=certificate)
+        status, body = self.worker.request("PUT", "/connectors/tls/config", self.config)
+        self.assertEqual(status, 400)
+        self.assertIn("certificate verify failed", body["message"])
+        self.config["database.sslrootcert"] = certificate.replace("other", "server")
+        self.start_streaming()
+        self.sql("UPDATE items SET version = 1")
+        self.assert_converges()
+
+
+class Replication(CaptureTestCase):
+    def test_sql_sink_mirrors_a_table_while_worker_broker_and_database_are_killed(self):
+        table = ITEMS + """ALTER TABLE items ADD day date DEFAULT '2020-02-29', ADD at timestamp DEFAULT now(),
+            ADD zoned timestamptz DEFAULT now(), ADD amount numeric DEFAULT 1.25, ADD tags text[] DEFAULT '{a,"b c"}',
+            ADD large text; ALTER TABLE items ALTER large SET STORAGE EXTERNAL;"""
+        self.prepare("origin", setup=table, rows=200, key_converter_schemas_enable="true",
+                     value_converter_schemas_enable="true")
+        self.sql("UPDATE items SET large = repeat(md5(id::text), 100)")
+        self.postgres.sql("CREATE DATABASE mirror")
+        self.postgres.sql(table, "mirror")
+        sink = {"connector.class": "JdbcSink", **self.postgres.jdbc_settings("mirror"), "topics": self.topic,
+                "table.name.format": "items", "insert.mode": "upsert", "pk.mode": "record_key", "max.retries": "100",
+                "delete.enabled": "true", "auto.evolve": "true", "retry.backoff.ms": "200", "transforms": "t",
+                "transforms.t.type": "io.debezium.transforms.ExtractNewRecordState",
+                "consumer.override.session.timeout.ms": "6000"}
+        self.start_streaming()
+        self.create("mirror", sink)
+        writer = self.start_writer(300)
+
+        def restart_worker():
+            self.restart_worker()
+            self.start()
+            self.create("mirror", sink)
+
+        def restart_database():
+            self.postgres.kill()
+            self.postgres.start()
+
+        for number, fault in enumerate((restart_worker, restart_database, self.cluster.kill_and_restart) * 2):
+            writer.wait_for_rounds(8)
+            self.sql(f"ALTER TABLE items ADD extra{number} int; UPDATE items SET extra{number} = id WHERE id % 3 = 0")
+            fault()
+        writer.wait_for_rounds()
+        writer.stop()
+        query = "SELECT * FROM items ORDER BY id"
+        expected = self.sql(query)
+        eventually(lambda: self.postgres.sql(query, "mirror") == expected,
+                   lambda: f"equal tables: {self.worker.failure('mirror')}\n{self.worker.log()[-2000:]}", 240)

@@ -1,0 +1,99 @@
+"""Measures the rows per CPU-second and the memory of Martlet's worker and of Debezium on Kafka Connect, in one run.
+
+Both capture the same table with JsonConverter. The first round warms up the JVM and is not reported. CPU time is that
+of the worker process alone. `make debezium-bench` runs this script.
+"""
+
+import argparse
+import contextlib
+import os
+import statistics
+import tempfile
+
+from confluent_kafka import TopicPartition
+
+import debezium
+import distribution
+from cluster import Cluster, run
+from databases import PostgreSQL, eventually
+from standalone_worker import StandaloneWorker, TopicReader
+
+TABLE = """CREATE TABLE orders (id bigint PRIMARY KEY, customer int NOT NULL, status text NOT NULL, note text,
+    total numeric(12,2), paid boolean, created timestamptz NOT NULL, reference uuid)"""
+ROWS = """INSERT INTO orders SELECT n, n % 1000, 'shipped', repeat(md5(n::text), 2), n / 7.0, n % 2 = 0,
+    now() - n * interval '1.1 s', md5(n::text)::uuid FROM generate_series({}, {}) n;"""
+TRANSACTION_ROWS = 100
+
+
+def cpu_seconds(process):
+    with open(f"/proc/{process.pid}/stat") as file:
+        fields = file.read().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def peak_mebibytes(process):
+    with open(f"/proc/{process.pid}/status") as file:
+        return next(int(line.split()[1]) for line in file if line.startswith("VmHWM")) / 1024
+
+
+def measure(worker, name, postgres, reader, rows):
+    """Returns the rows per CPU-second of the snapshot and of the stream."""
+    topic = f"{name}.public.orders"
+
+    def rate(action, total):
+        start = cpu_seconds(worker.process)
+        action()
+        # Requests to the worker would add to its CPU time, so this only watches the topic.
+        eventually(lambda: reader.topics(topic) and
+                   reader.consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=60)[1] >= total,
+                   lambda: f"{total} events: {worker.failure(name)}", timeout=900)
+        return rows / (cpu_seconds(worker.process) - start)
+
+    postgres.sql(f"CREATE DATABASE {name}")
+    postgres.sql(f"{TABLE}; {ROWS.format(1, rows)}", name)
+    snapshot = rate(lambda: worker.create(name, postgres.debezium_settings(name)), rows)
+    changes = "\n".join(ROWS.format(n + 1, n + TRANSACTION_ROWS) for n in range(rows, 2 * rows, TRANSACTION_ROWS))
+    stream = rate(lambda: postgres.sql(changes, name), 2 * rows)
+    worker.delete(name)
+    run("topics", "--bootstrap-server", reader.bootstrap, "--delete", "--topic", topic)
+    return snapshot, stream
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--rows", type=int, default=300_000)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--schemas", choices=["true", "false"], default="false", help="JsonConverter's schemas.enable")
+    options = parser.parse_args()
+    settings = {"key_converter_schemas_enable": options.schemas, "value_converter_schemas_enable": options.schemas,
+                "offset_flush_interval_ms": 10_000}
+    # These are the options of connect-standalone.sh that affect speed and memory.
+    java = ["java", "-Xms256m", "-Xmx2g", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-Dlevel=WARN",
+            f"-Dlog4j2.configurationFile={distribution.HERE}/log4j2.properties", "-cp", ":".join(distribution.jars()),
+            debezium.MAIN_CLASS]
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(Cluster(1))
+        cluster.start(timeout=120)
+        postgres, reader = PostgreSQL(cluster.port_base + 50), TopicReader(cluster)
+        stack.callback(postgres.stop)
+        stack.callback(reader.close)
+        directories = [stack.enter_context(tempfile.TemporaryDirectory()) for _ in range(2)]
+        workers = {"martlet": StandaloneWorker(cluster, directories[0], cluster.port_base + 60, **settings),
+                   "debezium": debezium.worker(cluster, directories[1], java, **settings)}
+        results = {name: [] for name in workers}
+        for worker in workers.values():
+            stack.callback(worker.kill)
+            worker.start()
+        for number in range(options.rounds + 1):
+            for name, worker in workers.items():
+                results[name].append(measure(worker, f"{name}{number}", postgres, reader, options.rows))
+        table = [[*map(statistics.median, zip(*results[name][1:])), peak_mebibytes(worker.process)]
+                 for name, worker in workers.items()]
+    print(f"{'':34}{'Martlet':>10}{'Debezium':>10}{'ratio':>8}")
+    labels = "snapshot rows per CPU-second", "streamed rows per CPU-second", "peak memory, MiB"
+    for label, ours, theirs in zip(labels, *table):
+        print(f"{label:34}{ours:10.0f}{theirs:10.0f}{ours / theirs:8.2f}")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,40 @@
+"""Tests the PostgreSQL connector against Debezium. These tests need DEBEZIUM_HOME."""
+
+import json
+import unittest
+
+import debezium
+import debezium_cases
+import test_postgres_capture
+from databases import eventually
+
+needs_debezium = unittest.skipUnless(debezium.HOME, "DEBEZIUM_HOME is not set")
+
+
+@needs_debezium
+class Events(unittest.TestCase):
+    def test_debezium_still_writes_the_recorded_events(self):
+        """Tests/Integration/test_postgres_events.py compares Martlet with the same recording."""
+        with open(debezium_cases.RECORDED) as file:
+            self.assertEqual(list(debezium_cases.differences(json.load(file), debezium.capture_all())), [])
+
+
+@needs_debezium
+class Takeover(test_postgres_capture.CaptureTestCase):
+    def test_workers_take_over_each_others_offsets_and_slot_without_a_snapshot(self):
+        self.prepare("takeover", rows=50)
+        martlet, java = self.worker, debezium.worker(self.cluster, self.directory)
+        self.addCleanup(java.kill)
+        martlet.terminate()
+        self.addCleanup(martlet.start)
+        for number, worker in enumerate((java, martlet, java, martlet)):
+            worker.start().create(self.name, self.config)
+            self.assert_converges()
+            self.sql(f"UPDATE items SET version = {2 * number + 1} WHERE id % 2 = 0;"
+                     f"DELETE FROM items WHERE id = {number + 1}")
+            self.assert_converges()
+            worker.terminate()
+            eventually(lambda: self.slot("active") == "f", "the slot to be released")
+            self.sql(f"UPDATE items SET version = {2 * number + 2} WHERE id % 3 = 0")
+        self.assertEqual(sum(event["op"] == "r" for event in self.events()), 50)
+        self.assert_no_duplicates()
