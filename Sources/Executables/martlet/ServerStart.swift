@@ -1,5 +1,6 @@
 internal import Broker
 internal import Bytes
+internal import ClientSetup
 internal import Configuration
 internal import HTTPClient
 internal import IdentityProviders

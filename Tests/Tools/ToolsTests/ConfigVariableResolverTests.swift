@@ -1,8 +1,7 @@
+import ClientSetup
 import Configuration
 import Testing
 import TextFormats
-
-@testable import ToolKit
 
 @Suite("Config provider variables")
 struct ConfigVariableResolverTests {

@@ -13,7 +13,7 @@ public enum ConfigVariableResolver {
         try resolve(properties, environment: HostProcess.environment)
     }
 
-    static func resolve(
+    package static func resolve(
         _ properties: Properties, environment: [String: String]
     ) throws(ConfigError) -> Properties {
         var files: [String: Properties] = [:]
