@@ -1,0 +1,106 @@
+public import Model
+
+/// The leader's assignment of jobs to workers. It corresponds to Kafka's `IncrementalCooperativeAssignor` (KIP-415).
+///
+/// A job is assigned only if no member has it. A move therefore takes two rebalances: the first revokes the job, and the
+/// second assigns it. Connectors and tasks are balanced separately.
+public struct CooperativeAssignor: Sendable {
+    /// How long the jobs of a lost worker wait for it to return.
+    private let lostWorkerDelay: Duration
+    /// The URL of each job's worker after the last assignment that this worker computed.
+    private var previousOwners: [Job: String] = [:]
+    private var delayEndsAt: Instant?
+
+    public init(lostWorkerDelay: Duration) { self.lostWorkerDelay = lostWorkerDelay }
+
+    /// Discards the history, which is out of date once another worker has been the leader.
+    public mutating func reset() { (previousOwners, delayEndsAt) = ([:], nil) }
+
+    /// Returns an assignment for each of `members`, which must not be empty. `template` supplies the leader's fields.
+    public mutating func assign(
+        _ jobs: [Job], to members: [WorkerMetadata], template: WorkerAssignment, now: Instant
+    ) -> [WorkerAssignment] {
+        var results = members.map { _ in template }
+        var claims = Dictionary(uniqueKeysWithValues: jobs.map { ($0, 0) })
+        for member in members { for job in Set(member.jobs) { claims[job]? += 1 } }
+        // A job that two members claim is revoked from both, because only one of them may be current.
+        var kept = members.map { Set($0.jobs).filter { claims[$0] == 1 }.sorted() }
+        for index in members.indices {
+            results[index].revoked = Set(members[index].jobs).subtracting(kept[index]).sorted()
+        }
+        var free = jobs.filter { claims[$0] == 0 }
+        let waiting = holdBackLostJobs(&free, members, now: now)
+        if lostWorkerDelay > .zero {
+            // A worker that has restarted receives its earlier jobs.
+            free.removeAll { job in
+                let owner = members.firstIndex { $0.url == previousOwners[job] && $0.jobs.isEmpty }
+                if let owner { results[owner].added.append(job) }
+                return owner != nil
+            }
+        }
+        for isTask in [false, true] {
+            let kind = free.filter { $0.isTask == isTask }
+            Self.distribute(kind, isTask: isTask, &kept, &results, rebalances: waiting.isEmpty)
+        }
+        previousOwners = waiting
+        for index in members.indices {
+            results[index].delay = delayEndsAt.map { max($0 - now, .milliseconds(1)) } ?? .zero
+            for job in kept[index] + results[index].added {
+                previousOwners[job] = members[index].url
+            }
+        }
+        return results
+    }
+
+    /// Removes the jobs that wait for a lost worker from `free`, and returns them with that worker's URL.
+    private mutating func holdBackLostJobs(
+        _ free: inout [Job], _ members: [WorkerMetadata], now: Instant
+    ) -> [Job: String] {
+        let (urls, candidates) = (Set(members.map(\.url)), Set(free))
+        let lost = previousOwners.filter { candidates.contains($0.key) && !urls.contains($0.value) }
+        let end = delayEndsAt ?? now + lostWorkerDelay
+        delayEndsAt = lost.isEmpty || now >= end ? nil : end
+        guard delayEndsAt != nil else { return [:] }
+        free.removeAll { lost[$0] != nil }
+        return lost
+    }
+
+    /// Assigns the free jobs of one kind to the least loaded members. It then revokes jobs until the loads will differ
+    /// by at most one after the next rebalance.
+    private static func distribute(
+        _ free: [Job], isTask: Bool, _ kept: inout [[Job]], _ results: inout [WorkerAssignment],
+        rebalances: Bool
+    ) {
+        var loads = kept.indices.map {
+            (kept[$0] + results[$0].added).count { $0.isTask == isTask }
+        }
+        func least() -> Int { loads.indices.min { loads[$0] < loads[$1] } ?? 0 }
+        for job in free {
+            let member = least()
+            results[member].added.append(job)
+            loads[member] += 1
+        }
+        while rebalances, let most = loads.indices.max(by: { loads[$0] < loads[$1] }),
+            loads[most] - loads[least()] > 1
+        {
+            let receiver = least()
+            if let index = results[most].added.lastIndex(where: { $0.isTask == isTask }) {
+                results[receiver].added.append(results[most].added.remove(at: index))
+            } else if let index = surplus(of: kept[most], isTask: isTask) {
+                results[most].revoked.append(kept[most].remove(at: index))
+            }
+            loads[most] -= 1
+            loads[receiver] += 1
+        }
+    }
+
+    /// Returns the index of the job to revoke. It belongs to the connector with the most jobs on this worker, so that
+    /// each connector's tasks spread over the workers.
+    private static func surplus(of jobs: [Job], isTask: Bool) -> Int? {
+        let candidates = jobs.indices.filter { jobs[$0].isTask == isTask }
+        let counts = Dictionary(candidates.map { (jobs[$0].connector, 1) }, uniquingKeysWith: +)
+        return candidates.max {
+            (counts[jobs[$0].connector] ?? 0, $0) < (counts[jobs[$1].connector] ?? 0, $1)
+        }
+    }
+}

@@ -1,0 +1,218 @@
+public import Model
+
+/// The state machine that starts, stops, pauses and restarts the jobs of one worker.
+///
+/// `reconcile` compares what runs with the config topic and the assignment, so the order and the batching of changes do
+/// not matter. A job has at most one run on a worker: a new run starts only after the previous one has ended.
+public struct JobSupervisor: Sendable {
+    public enum Effect: Hashable, Sendable {
+        /// Starts a run, which must eventually be reported to `ended`.
+        case start(RunID, JobSpec, isPaused: Bool)
+        case stop(RunID)
+        case setPaused(RunID, Bool)
+        /// Writes a job's status. A nil state deletes the status.
+        case report(Job, JobStatus.State?, trace: String?)
+        /// Has the leader write a connector's tasks, and then calls `publicationEnded`.
+        case publishTasks(String, [JobSettings])
+    }
+
+    /// The legal transitions are:
+    ///
+    ///     idle → active → stopping → idle
+    ///     active → failed → idle
+    private enum Phase {
+        case idle
+        case active(RunID, since: Instant)
+        case stopping(RunID)
+        case failed(JobFailure, restartAt: Instant)
+    }
+
+    private struct Entry {
+        var phase = Phase.idle
+        /// The `JobSpec.version` of the last run.
+        var version: Int64?
+        /// Whether the run was asked to pause.
+        var isPaused = false
+        /// The state that the run has confirmed, or nil while it is starting.
+        var runState: JobStatus.State?
+        var isRestartRequested = false
+        var failures = 0
+        var reported: (state: JobStatus.State, trace: String?)?
+        /// The tasks that a connector's run has generated.
+        var proposedTasks: [JobSettings]?
+        /// The earliest time to publish tasks. It is in the distant future while a request is in flight.
+        var publishAt = Instant.zero
+    }
+
+    private static let publishBackoff = Duration.milliseconds(500)
+
+    private let policy: RestartPolicy
+    private var entries: [Job: Entry] = [:]
+    private var runCount = 0
+    private var effects: [Effect] = []
+
+    public init(_ policy: RestartPolicy) { self.policy = policy }
+
+    /// Returns true if the worker has no jobs other than `assigned`.
+    public func hasOnly(_ assigned: Set<Job>) -> Bool { entries.keys.allSatisfy(assigned.contains) }
+
+    /// Returns the time of the next call of `reconcile`, if no event occurs before.
+    public func nextDeadline(now: Instant) -> Instant {
+        let deadlines = entries.values.map {
+            if case .failed(_, let time) = $0.phase { time } else { $0.publishAt }
+        }
+        return deadlines.filter { $0 > now }.min() ?? .distantFuture
+    }
+
+    // MARK: Events
+
+    /// Records that a run has started, paused or resumed.
+    public mutating func stateChanged(_ run: RunID, isPaused: Bool) {
+        if isActive(run) { entries[run.job]?.runState = isPaused ? .paused : .running }
+    }
+
+    public mutating func tasksGenerated(_ run: RunID, _ tasks: [JobSettings]) {
+        if isActive(run) { entries[run.job]?.proposedTasks = tasks }
+    }
+
+    public mutating func publicationEnded(of connector: String, succeeded: Bool, now: Instant) {
+        entries[Job(connector)]?.publishAt = succeeded ? now : now + Self.publishBackoff
+    }
+
+    /// Records the end of a run. A run that ends without a failure, and was not stopped, starts again at once.
+    public mutating func ended(_ run: RunID, _ failure: JobFailure?, now: Instant) {
+        guard var entry = entries[run.job] else { return }
+        switch entry.phase {
+        case .stopping(run): entry.phase = .idle
+        case .active(run, let since):
+            entry.phase = .idle
+            guard let failure else { break }
+            if now - since >= policy.backoffMax { entry.failures = 0 }
+            let restarts = failure.isRestartable && entry.failures < policy.attemptsMax ?? .max
+            let delay = policy.backoff.doubled(entry.failures, upTo: policy.backoffMax)
+            entry.phase = .failed(failure, restartAt: restarts ? now + delay : .distantFuture)
+            entry.failures += 1
+        case .idle, .active, .stopping, .failed: return
+        }
+        entry.proposedTasks = nil
+        entries[run.job] = entry
+    }
+
+    /// Restarts a job. Returns false if this worker does not have it.
+    @discardableResult
+    public mutating func restart(_ job: Job, onlyIfFailed: Bool = false) -> Bool {
+        guard let phase = entries[job]?.phase else { return false }
+        let hasFailed = if case .failed = phase { true } else { false }
+        if hasFailed || !onlyIfFailed { entries[job]?.isRestartRequested = true }
+        return true
+    }
+
+    /// Makes the supervisor report a job's status again, because the status topic has a wrong one.
+    public mutating func invalidateStatus(of job: Job) { entries[job]?.reported = nil }
+
+    private func isActive(_ run: RunID) -> Bool {
+        if case .active(run, _) = entries[run.job]?.phase { true } else { false }
+    }
+
+    // MARK: Decisions
+
+    /// Returns the effects that bring the worker's jobs in line with `assigned` and `config`.
+    ///
+    /// - Parameter mayStart: False while `config` is older than the assignment. Jobs then only stop.
+    public mutating func reconcile(
+        _ assigned: Set<Job>, _ config: ClusterConfigState, mayStart: Bool, now: Instant
+    ) -> [Effect] {
+        for job in assigned.union(entries.keys).sorted() {
+            guard assigned.contains(job), let spec = JobSpec(job, in: config) else {
+                release(job, isDeleted: !config.contains(job))
+                continue
+            }
+            var entry = entries[job] ?? Entry()
+            let target = config.targetState(of: job.connector)
+            advance(&entry, spec, target, mayStart: mayStart, now: now)
+            report(&entry, job, target)
+            if !job.isTask, mayStart, let connector = config.connectors[job.connector] {
+                publishTasks(&entry, job.connector, connector, target, now: now)
+            }
+            entries[job] = entry
+        }
+        defer { effects = [] }
+        return effects
+    }
+
+    private mutating func release(_ job: Job, isDeleted: Bool) {
+        switch entries[job]?.phase {
+        case nil, .stopping: break
+        case .active(let run, _):
+            entries[job]?.phase = .stopping(run)
+            effects.append(.stop(run))
+        case .idle, .failed:
+            entries[job] = nil
+            effects.append(.report(job, isDeleted ? nil : .unassigned, trace: nil))
+        }
+    }
+
+    private mutating func advance(
+        _ entry: inout Entry, _ spec: JobSpec, _ target: TargetState, mayStart: Bool, now: Instant
+    ) {
+        // As in Kafka, pausing stops the connector itself but keeps its tasks.
+        let shouldRun = target == .started || (target == .paused && spec.job.isTask)
+        let isOutdated = entry.isRestartRequested || entry.version != spec.version || !shouldRun
+        if isOutdated { entry.failures = 0 }
+        if case .failed(_, let restartAt) = entry.phase, isOutdated || now >= restartAt {
+            entry.phase = .idle
+        }
+        switch entry.phase {
+        case .idle where shouldRun && mayStart:
+            runCount += 1
+            let run = RunID(job: spec.job, number: runCount)
+            if entry.isRestartRequested { setStatus(&entry, spec.job, .restarting) }
+            (entry.phase, entry.version, entry.runState) = (
+                .active(run, since: now), spec.version, nil
+            )
+            (entry.isPaused, entry.isRestartRequested) = (target == .paused, false)
+            effects.append(.start(run, spec, isPaused: entry.isPaused))
+        case .active(let run, _) where isOutdated:
+            (entry.phase, entry.proposedTasks) = (.stopping(run), nil)
+            effects.append(.stop(run))
+        case .active(let run, _) where entry.isPaused != (target == .paused):
+            entry.isPaused.toggle()
+            effects.append(.setPaused(run, entry.isPaused))
+        case .idle, .active, .stopping, .failed: break
+        }
+    }
+
+    private mutating func report(_ entry: inout Entry, _ job: Job, _ target: TargetState) {
+        switch entry.phase {
+        case .idle where target != .started && !job.isTask:
+            setStatus(&entry, job, target == .paused ? .paused : .stopped)
+        case .active: if let state = entry.runState { setStatus(&entry, job, state) }
+        case .stopping where entry.isRestartRequested: setStatus(&entry, job, .restarting)
+        case .failed(let failure, _): setStatus(&entry, job, .failed, trace: failure.trace)
+        case .idle, .stopping: break
+        }
+    }
+
+    private mutating func setStatus(
+        _ entry: inout Entry, _ job: Job, _ state: JobStatus.State, trace: String? = nil
+    ) {
+        guard entry.reported?.state != state || entry.reported?.trace != trace else { return }
+        entry.reported = (state, trace)
+        effects.append(.report(job, state, trace: trace))
+    }
+
+    /// Tasks are also written again if only the connector's settings changed, because they include the converters and
+    /// the transforms.
+    private mutating func publishTasks(
+        _ entry: inout Entry, _ name: String, _ connector: ClusterConfigState.Connector,
+        _ target: TargetState,
+        now: Instant
+    ) {
+        guard now >= entry.publishAt, let tasks = target == .stopped ? [] : entry.proposedTasks,
+            tasks != connector.tasks
+                || (!tasks.isEmpty && connector.appliedSettings != connector.settings)
+        else { return }
+        entry.publishAt = .distantFuture
+        effects.append(.publishTasks(name, tasks))
+    }
+}

@@ -1,0 +1,68 @@
+internal import Bytes
+public import ConnectAPI
+internal import TextFormats
+
+/// The source offsets of all connectors, built from the records of an offsets topic or file.
+///
+/// A Java worker looks up a partition by the bytes of its key, whose member order depends on the connector's map type.
+/// This table compares parsed keys, and writes updates under the bytes that it has read.
+public struct OffsetTable: Sendable {
+    private struct Stored {
+        var keys: [SharedBytes] = []
+        var offset: SourceOffset?
+    }
+
+    private var connectors: [String: [SourcePartition: Stored]] = [:]
+
+    public init() {}
+
+    /// Applies a record. Returns false if it is malformed.
+    @discardableResult
+    public mutating func apply(_ entry: LogEntry) -> Bool {
+        let offset = entry.value.flatMap(JSONValue.init(bytes:)).flatMap(SourceOffset.init(json:))
+        guard let key = JSONValue(bytes: entry.key)?.array, key.count == 2,
+            let name = key[0].string,
+            let fields = SourceOffset(json: key[1] == .null ? .object([]) : key[1]),
+            (offset == nil) == (entry.value == nil)
+        else { return false }
+        let partition = SourcePartition(fields)
+        var stored = connectors[name]?[partition] ?? Stored()
+        if !stored.keys.contains(entry.key) { stored.keys.append(entry.key.detached()) }
+        stored.offset = offset
+        connectors[name, default: [:]][partition] = stored
+        return true
+    }
+
+    public func offsets(of connector: String) -> [SourcePartition: SourceOffset] {
+        connectors[connector]?.compactMapValues(\.offset) ?? [:]
+    }
+
+    /// Returns the records that store `offsets`, sorted by key. A nil offset is a reset.
+    public func entries(
+        storing offsets: [SourcePartition: SourceOffset?], of connector: String
+    ) throws(ConnectError) -> [LogEntry] {
+        var entries: [LogEntry] = []
+        for (partition, offset) in offsets {
+            let value = try offset?.json().bytes
+            var keys = connectors[connector]?[partition]?.keys ?? []
+            if keys.isEmpty { keys = [try Self.key(connector, partition)] }
+            entries += keys.map { LogEntry(key: $0, value: value) }
+        }
+        return entries.sorted { $0.key.array.lexicographicallyPrecedes($1.key.array) }
+    }
+
+    /// Encodes a key with its members in the iteration order of a small `java.util.HashMap`, which most Java connectors
+    /// use, so that a Java worker can take the offset over.
+    private static func key(_ connector: String, _ partition: SourcePartition) throws(ConnectError)
+        -> SharedBytes
+    {
+        func bucket(_ member: JSONValue.Member) -> UInt32 {
+            let hash = member.name.utf16.reduce(UInt32(0)) { $0 &* 31 &+ UInt32($1) }
+            return (hash ^ hash >> 16) & 15
+        }
+        let members = try partition.fields.json().members ?? []
+        return JSONValue.array([
+            .string(connector), .object(members.sorted { bucket($0) < bucket($1) }),
+        ]).bytes
+    }
+}

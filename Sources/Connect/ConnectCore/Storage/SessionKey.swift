@@ -1,0 +1,29 @@
+public import Bytes
+internal import Cryptography
+public import Model
+
+/// The secret with which workers sign their requests to each other (KIP-507). Workers share it through the config
+/// topic.
+public struct SessionKey: Hashable, Sendable {
+    public static let signatureHeader = "X-Connect-Authorization"
+    public static let algorithmHeader = "X-Connect-Request-Signature-Algorithm"
+    /// Java's name of the only algorithm that Martlet signs and verifies with.
+    public static let signatureAlgorithm = "HmacSHA256"
+
+    let secret: SharedBytes
+    let algorithm: String
+    public let createdAt: Timestamp
+
+    public init(secret: SharedBytes, algorithm: String = signatureAlgorithm, createdAt: Timestamp) {
+        (self.secret, self.algorithm, self.createdAt) = (secret, algorithm, createdAt)
+    }
+
+    /// Returns the HMAC of a request body, or nil if OpenSSL fails.
+    public func signature(of body: SharedBytes) -> SharedBytes? {
+        try? SHA256.hmac(body, key: secret)
+    }
+
+    public func isValid(_ signature: SharedBytes, for body: SharedBytes) -> Bool {
+        self.signature(of: body)?.constantTimeEquals(signature) == true
+    }
+}

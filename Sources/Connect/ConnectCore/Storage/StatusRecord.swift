@@ -1,0 +1,125 @@
+internal import Bytes
+public import Model
+internal import TextFormats
+
+/// The state of a connector or a task, as its worker reports it.
+public struct JobStatus: Hashable, Sendable {
+    public enum State: String, Hashable, Sendable, CaseIterable {
+        case unassigned = "UNASSIGNED"
+        case running = "RUNNING"
+        case paused = "PAUSED"
+        case failed = "FAILED"
+        case restarting = "RESTARTING"
+        case stopped = "STOPPED"
+    }
+
+    public var state: State
+    /// The cause of a failure.
+    public var trace: String?
+    /// The host and port of the worker's REST API.
+    public var workerID: String
+    /// The generation of the worker group when the status was written.
+    public var generation: Int32
+    /// The version of the plug-in.
+    public var version: String?
+
+    public init(
+        _ state: State, trace: String? = nil, workerID: String, generation: Int32,
+        version: String? = nil
+    ) {
+        (self.state, self.trace, self.workerID) = (state, trace, workerID)
+        (self.generation, self.version) = (generation, version)
+    }
+}
+
+/// A record of the status topic, in the format of Kafka's `KafkaStatusBackingStore`.
+public enum StatusRecord: Hashable, Sendable {
+    /// The status of a job, or nil if the job was deleted.
+    case job(Job, JobStatus?)
+    /// A topic that a task has used (KIP-558). A nil time removes the topic from the connector's list.
+    case topic(String, Job, discoveredAt: Timestamp?)
+
+    public var entry: LogEntry {
+        switch self {
+        case .job(let job, let status):
+            let value = status.map {
+                JSONValue([
+                    "state": .string($0.state.rawValue), "trace": .nullable($0.trace),
+                    "worker_id": .string($0.workerID), "generation": .integer($0.generation),
+                    "version": .nullable($0.version),
+                ])
+            }
+            let key = "status-\(job.isTask ? "task" : "connector")-\(job)"
+            return LogEntry(key: SharedBytes(utf8: key), value: value?.bytes)
+        case .topic(let topic, let job, let time):
+            let value = time.map {
+                JSONValue([
+                    "name": .string(topic), "connector": .string(job.connector),
+                    "task": .integer(job.task ?? 0), "discoverTimestamp": .integer($0.rawValue),
+                ])
+            }
+            return LogEntry(
+                key: SharedBytes(utf8: "status-topic-\(topic):connector-\(job.connector)"),
+                value: value.map { JSONValue(["topic": $0]).bytes })
+        }
+    }
+
+    /// Decodes a record. Returns nil if its key is unknown or its value is malformed.
+    public init?(_ entry: LogEntry) {
+        let value = entry.value.flatMap(JSONValue.init(bytes:))
+        guard let key = entry.key.utf8, (value == nil) == (entry.value == nil) else { return nil }
+        if let rest = key.removing(prefix: "status-topic-") {
+            let topic = String(rest.prefix { $0 != ":" })
+            guard let name = String(rest).removing(prefix: topic + ":connector-") else {
+                return nil
+            }
+            let task = value?["topic"]?["task"]?.number?.int64
+            let time = value.map {
+                Timestamp($0["topic"]?["discoverTimestamp"]?.number?.int64 ?? 0)
+            }
+            self = .topic(topic, Job(String(name), task: task.map(Int.init)), discoveredAt: time)
+            return
+        }
+        let connector = key.removing(prefix: "status-connector-").map { Job(String($0)) }
+        guard
+            let job = connector ?? key.removing(prefix: "status-task-").flatMap(Job.init(taskName:))
+        else { return nil }
+        guard let value else {
+            self = .job(job, nil)
+            return
+        }
+        guard let state = value["state"]?.string.flatMap(JobStatus.State.init),
+            let worker = value["worker_id"]?.string,
+            let generation = value["generation"]?.number?.int64
+        else { return nil }
+        let status = JobStatus(
+            state, trace: value["trace"]?.string, workerID: worker,
+            generation: Int32(clamping: generation),
+            version: value["version"]?.string)
+        self = .job(job, status)
+    }
+}
+
+/// The latest contents of the status topic.
+public struct StatusTable: Sendable {
+    public private(set) var jobs: [Job: JobStatus] = [:]
+    /// The topics that each connector has used.
+    public private(set) var topics: [String: Set<String>] = [:]
+
+    public init() {}
+
+    public mutating func apply(_ record: StatusRecord) {
+        switch record {
+        case .job(let job, let status): jobs[job] = status
+        case .topic(let topic, let job, _?): topics[job.connector, default: []].insert(topic)
+        case .topic(let topic, let job, nil):
+            topics[job.connector]?.remove(topic)
+            if topics[job.connector]?.isEmpty == true { topics[job.connector] = nil }
+        }
+    }
+
+    /// Returns the records that clear a connector's list of topics.
+    public func topicResets(of connector: String) -> [StatusRecord] {
+        (topics[connector] ?? []).sorted().map { .topic($0, Job(connector), discoveredAt: nil) }
+    }
+}

@@ -1,0 +1,41 @@
+public import ConnectAPI
+internal import Model
+
+/// A connector's rules for records that a converter or a transform cannot process (KIP-298).
+public struct ErrorPolicy: Hashable, Sendable {
+    public enum Decision: Hashable, Sendable {
+        case retry(after: Duration)
+        /// The record is reported and skipped.
+        case skip
+        /// The record is reported, and the task fails.
+        case fail
+    }
+
+    private static let firstBackoff = Duration.milliseconds(300)
+
+    private let toleratesAll: Bool
+    private let retryTimeout: Duration?
+    private let backoffMax: Duration
+
+    /// - Parameter retryTimeout: How long a retriable error is retried, or nil for no limit.
+    public init(toleratesAll: Bool, retryTimeout: Duration?, backoffMax: Duration) {
+        (self.toleratesAll, self.retryTimeout, self.backoffMax) = (
+            toleratesAll, retryTimeout, backoffMax
+        )
+    }
+
+    /// Decides what follows a failure. `retries` and `elapsed` count from the first failure of the operation.
+    public func decide(_ error: ConnectError, retries: Int, elapsed: Duration) -> Decision {
+        let remaining = retryTimeout.map { $0 - elapsed } ?? backoffMax
+        if error.isRetriable, retryTimeout == nil || remaining > .zero {
+            return .retry(
+                after: min(Self.firstBackoff.doubled(retries, upTo: backoffMax), remaining))
+        }
+        return tolerates(error) ? .skip : .fail
+    }
+
+    /// Returns whether a record with this error is skipped.
+    public func tolerates(_ error: ConnectError) -> Bool {
+        toleratesAll && error.kind != .interrupted && error.kind != .fatal
+    }
+}

@@ -1,0 +1,22 @@
+public import Model
+
+/// A compacted topic in which workers keep their state, and the settings with which it is created.
+public struct InternalTopic: Hashable, Sendable {
+    public var name: Identifier
+    /// The number of partitions, or -1 for the broker's default.
+    public var partitionCount: Int32
+    /// The number of replicas, or -1 for the broker's default.
+    public var replicationFactor: Int16
+    /// Further topic settings.
+    public var settings: [String: String] = [:]
+    /// Whether the worker creates the topic if it is missing (KIP-1209).
+    public var isCreatedAutomatically = true
+    /// Whether the topic must have exactly one partition, as the config topic must.
+    var needsTotalOrder = false
+
+    public init(_ name: Identifier, partitionCount: Int32, replicationFactor: Int16) {
+        (self.name, self.partitionCount, self.replicationFactor) = (
+            name, partitionCount, replicationFactor
+        )
+    }
+}
