@@ -198,8 +198,8 @@ let libraries: [Target] = [
     module(
         "ClientSetup", in: "Libraries",
         uses: [
-            "Model", "Ports", "TextFormats", "Compression", "SASL", "Configuration", "Platform",
-            "Networking", "HTTPClient", "IdentityProviders", "Client",
+            "Model", "Ports", "TextFormats", "Compression", "Patterns", "SASL", "Configuration",
+            "Platform", "Networking", "HTTPClient", "IdentityProviders", "Client",
         ], optimize: .buildTime),
     module(
         "MartletClient", in: "Libraries",
@@ -265,6 +265,32 @@ let connect: [Target] = [
             "Bytes", "Compression", "ConnectAPI", "ConnectConverters", "ConnectHTTP", "ConnectTime",
             "Cryptography", "HTTPRouting", "Platform", "Ports", "TextFormats",
         ]),
+    module(
+        "ConnectCore", in: "Connect",
+        uses: ["Bytes", "Model", "TextFormats", "Cryptography", "ConnectAPI"]),
+    module(
+        "ConnectHerder", in: "Connect",
+        uses: [
+            "Bytes", "Model", "Ports", "TextFormats", "Wire", "WireMessages", "Telemetry",
+            "HTTPRouting", "Client", "ConnectCore",
+        ], optimize: .buildTime),
+    module(
+        "ConnectRuntime", in: "Connect",
+        uses: [
+            "Bytes", "Model", "Ports", "TextFormats", "Records", "Patterns", "Cryptography",
+            "Configuration", "Telemetry", "Platform", "Networking", "HTTPClient", "HTTPRouting",
+            "HTTPServer", "Client", "ClientAdmin", "ClientSetup", "ConnectAPI", "ConnectCore",
+            "ConnectHerder",
+        ]),
+    module(
+        "ConnectPlugins", in: "Connect",
+        uses: [
+            "ConnectAPI", "ConnectConverters", "ConnectTransforms", "ConnectFiles", "ConnectHTTP",
+            "ConnectS3",
+        ], optimize: .buildTime),
+    module(
+        "MartletConnect", in: "Connect",
+        uses: ["Platform", "ConnectAPI", "ConnectRuntime", "ConnectPlugins"], optimize: .buildTime),
 ]
 
 let server: [Target] = [
@@ -358,8 +384,8 @@ let tools: [Target] = [
     module(
         "ToolKit", in: "Tools",
         uses: [
-            "Bytes", "Model", "Ports", "TextFormats", "Patterns", "Configuration", "Metadata",
-            "Platform", "IdentityProviders", "Client", "ClientAdmin", "ClientSetup", "ToolIO",
+            "Bytes", "Model", "Ports", "TextFormats", "Configuration", "Metadata", "Platform",
+            "IdentityProviders", "Client", "ClientAdmin", "ClientSetup", "ToolIO",
         ], optimize: .buildTime),
     module(
         "AdminTools", in: "Tools",
@@ -395,7 +421,7 @@ let tools: [Target] = [
         "Tools", in: "Tools",
         uses: [
             "Platform", "ToolIO", "ToolKit", "AdminTools", "GroupTools", "ClientTools",
-            "StorageTools", "NodeTools",
+            "StorageTools", "NodeTools", "ConnectRuntime", "ConnectPlugins",
         ], optimize: .buildTime),
 ]
 
@@ -526,8 +552,8 @@ let unitTests: [Target] = [
         uses: [
             "Bytes", "Model", "TextFormats", "Wire", "InternalRecords", "Records", "Cryptography",
             "Configuration", "Telemetry", "Metadata", "Platform", "ClientCore", "Client",
-            "ClientAdmin", "ToolIO", "ToolKit", "AdminTools", "GroupTools", "ClientTools",
-            "StorageTools", "NodeTools", "Tools", "TestSupport",
+            "ClientAdmin", "ClientSetup", "ToolIO", "ToolKit", "AdminTools", "GroupTools",
+            "ClientTools", "StorageTools", "NodeTools", "Tools",
         ]),
     tests(
         "SimulationTests", in: "Simulation",
@@ -535,6 +561,14 @@ let unitTests: [Target] = [
             "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Records",
             "Metadata", "Shares", "Client", "ServerCore", "Coordinators", "ShareDelivery",
             "RequestDispatch", "Broker", "SimulatedIO", "Simulation", "TestSupport",
+        ]),
+    tests(
+        "ConnectCoreTests", in: "Connect", uses: ["Bytes", "Model", "ConnectAPI", "ConnectCore"]),
+    tests(
+        "ConnectHerderTests", in: "Connect",
+        uses: [
+            "Bytes", "Model", "Ports", "Telemetry", "HTTPRouting", "Client", "SimulatedIO",
+            "Simulation", "ConnectCore", "ConnectHerder",
         ]),
 ]
 
@@ -580,7 +614,8 @@ let executables: [Target] = [
         name: "martlet",
         dependencies: [
             "Bytes", "Model", "Ports", "TextFormats", "Configuration", "Telemetry", "Platform",
-            "Networking", "HTTPClient", "IdentityProviders", "ServerCore", "Broker", "ToolKit",
+            "Networking", "HTTPClient", "IdentityProviders", "ClientSetup", "ServerCore", "Broker",
+            "ToolKit",
             "StorageTools", "Tools",
         ],
         path: "Sources/Executables/martlet", swiftSettings: settings()),
@@ -597,7 +632,7 @@ let targets = [
     executables, unitTests, projectTests,
 ]
 
-let libraryNames = ["MartletClient", "MartletStreams", "MartletStreamsTesting"]
+let libraryNames = ["MartletClient", "MartletConnect", "MartletStreams", "MartletStreamsTesting"]
 let products: [Product] = libraryNames.map { .library(name: $0, targets: [$0]) }
 
 /// Renames the internal Swift modules, such as `Model` to `_MartletModel`, because module names must be unique in a

@@ -37,7 +37,9 @@ enum Layer: String, Sendable {
         case .tools:
             ModuleSet(
                 layers: [.core, .formats, .io, .client, .tools],
-                modules: ["Metadata", "ProducerState", "ClientSetup"])
+                modules: [
+                    "Metadata", "ProducerState", "ClientSetup", "ConnectRuntime", "ConnectPlugins",
+                ])
         case .simulation:
             ModuleSet(
                 layers: [.core, .formats, .stateMachines, .io, .client, .simulation],
@@ -80,7 +82,9 @@ enum ModuleLayers {
         "LogStorage": ModuleSet(modules: ["Records", "Compression", "ProducerState"]),
         "martlet": ModuleSet(
             layers: [.tools],
-            modules: ["TextFormats", "Configuration", "Telemetry", "ServerCore", "Broker"]),
+            modules: [
+                "TextFormats", "Configuration", "Telemetry", "ClientSetup", "ServerCore", "Broker",
+            ]),
         "simulate": ModuleSet(layers: [.simulation]),
     ]
 
@@ -91,15 +95,19 @@ enum ModuleLayers {
         "Platform": ModuleSet(
             layers: [.tools, .executables],
             modules: [
-                "ConnectTime", "ConnectFiles", "ConnectHTTP", "ConnectS3",
+                "ConnectRuntime", "MartletConnect", "ConnectTime", "ConnectFiles", "ConnectHTTP",
+                "ConnectS3",
                 "SQLClient", "Networking", "HTTPClient", "HTTPServer", "IdentityProviders",
                 "ClientSetup",
             ]),
         "Networking": ModuleSet(
-            layers: [.tools], modules: ["HTTPClient", "HTTPServer", "ClientSetup", "martlet"]),
+            layers: [.tools],
+            modules: ["HTTPClient", "HTTPServer", "ClientSetup", "ConnectRuntime", "martlet"]),
         "HTTPClient": ModuleSet(
             layers: [.tools],
-            modules: ["ConnectHTTP", "IdentityProviders", "ClientSetup", "martlet"]),
+            modules: [
+                "ConnectRuntime", "ConnectHTTP", "IdentityProviders", "ClientSetup", "martlet",
+            ]),
         "IdentityProviders": ModuleSet(layers: [.tools], modules: ["ClientSetup", "martlet"]),
 
         "CCRC": ModuleSet(modules: ["Bytes"]),
@@ -122,7 +130,7 @@ enum ModuleLayers {
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "Client", "ToolIO",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",
-            "IdentityProviders", "MartletClient", "ConnectAPI", "ConnectFiles",
+            "IdentityProviders", "MartletClient", "ConnectAPI", "ConnectRuntime", "ConnectFiles",
         ]),
         "Glibc": ModuleSet(modules: [
             "SQLClient", "Bytes", "Platform", "Networking", "wire-generator",
@@ -142,7 +150,10 @@ enum ModuleLayers {
     /// The modules that must not use Swift concurrency, because they run on event loops or perform no I/O.
     static let synchronousModules = ModuleSet(
         layers: [.core, .formats, .stateMachines, .io, .server],
-        modules: ["ClientCore", "StreamsState", "StreamsCore", "StreamsDSL"])
+        modules: [
+            "ClientCore", "StreamsState", "StreamsCore", "StreamsDSL", "ConnectCore",
+            "ConnectHerder",
+        ])
 
     /// The modules that may use `unsafe`.
     static let unsafeModules: Set<String> = [

@@ -53,6 +53,7 @@ public enum Tools {
                 MigrateCommand.self,
             ]
         ),
+        ("Run connectors", [ConnectStandaloneCommand.self, ConnectDistributedCommand.self]),
         ("Control access", [AclCommand.self, DelegationTokenCommand.self]),
         (
             "Inspect stored data",

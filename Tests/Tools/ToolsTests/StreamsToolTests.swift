@@ -138,11 +138,11 @@ struct KafkaScriptNameTests {
     }
 
     @Test func `a Java-only script prints how to run it from Kafka's image`() throws {
-        let program = try #require(JavaOnlyProgram.named("connect-standalone"))
+        let program = try #require(JavaOnlyProgram.named("trogdor"))
         #expect(
             program.errorMessage.hasSuffix(
-                " apache/kafka:\(ProductVersion.kafka) /opt/kafka/bin/connect-standalone.sh "
-                    + "/mnt/worker.properties /mnt/connector.properties"))
+                " apache/kafka:\(ProductVersion.kafka) /opt/kafka/bin/trogdor.sh "
+                    + "agent -c /mnt/trogdor.conf -n node0"))
         #expect(JavaOnlyProgram.named("topics") == nil)
     }
 }

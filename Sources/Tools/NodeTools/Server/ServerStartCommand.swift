@@ -1,3 +1,4 @@
+internal import ClientSetup
 internal import Configuration
 internal import Networking
 internal import Platform
@@ -40,23 +41,32 @@ package enum ServerStartCommand: Tool {
         guard host.fileSystem.isRegularFile(file) else {
             throw .failed("\(file) is not a regular file, which --daemon requires.")
         }
+        try startDaemon(
+            [name, file] + overrides.flatMap { ["--override", $0] }, output: "kafkaServer.out",
+            on: host)
+        return ExitCode.success
+    }
+
+    /// Runs this program with `arguments` in the background, and appends its output to a file in the log directory.
+    package static func startDaemon(_ arguments: [String], output: String, on host: ToolContext)
+        throws(ToolFailure)
+    {
         do {
             let program = try HostProcess.executablePath()
             let directory = logDirectory(program)
             try host.makeDirectory(directory)
-            // `setsid` starts a new session, so the node keeps running when the terminal closes.
+            // `setsid` starts a new session, so the process keeps running when the terminal closes.
             _ = try ChildProcess(
                 path: "/bin/sh",
                 arguments: [
                     "sh", "-c", "log=$1; shift; exec setsid \"$@\" >>\"$log\" 2>&1 </dev/null",
-                    "martlet", directory + "/kafkaServer.out", program, name, file,
-                ] + overrides.flatMap { ["--override", $0] })
+                    "martlet", "\(directory)/\(output)", program,
+                ] + arguments)
         } catch let failure as ToolFailure {
             throw failure
         } catch {
-            throw .failed("the node cannot be started: \(error)")
+            throw .failed("the process cannot be started: \(error)")
         }
-        return ExitCode.success
     }
 
     private static func check(

@@ -10,12 +10,6 @@ package struct JavaOnlyProgram: Sendable {
 
     package static let all = [
         JavaOnlyProgram(
-            name: "connect-distributed", purpose: "runs connectors",
-            arguments: "/mnt/worker.properties"),
-        JavaOnlyProgram(
-            name: "connect-standalone", purpose: "runs connectors",
-            arguments: "/mnt/worker.properties /mnt/connector.properties"),
-        JavaOnlyProgram(
             name: "connect-mirror-maker", purpose: "runs the MirrorMaker connectors",
             arguments: "/mnt/mm2.properties"),
         JavaOnlyProgram(

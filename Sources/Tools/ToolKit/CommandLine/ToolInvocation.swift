@@ -10,7 +10,9 @@ package enum ToolInvocation {
         if base.hasPrefix("kafka-") {
             return (String(base.dropFirst(6)), Array(arguments.dropFirst()))
         }
-        if JavaOnlyProgram.named(base) != nil { return (base, Array(arguments.dropFirst())) }
+        if base.hasPrefix("connect-") || JavaOnlyProgram.named(base) != nil {
+            return (base, Array(arguments.dropFirst()))
+        }
         guard arguments.count > 1 else { return nil }
         return (arguments[1], Array(arguments.dropFirst(2)))
     }

@@ -1,0 +1,19 @@
+public import ConnectAPI
+internal import ConnectConverters
+internal import ConnectFiles
+internal import ConnectHTTP
+internal import ConnectS3
+internal import ConnectTransforms
+
+/// The plug-ins that `martlet connect-standalone` and `martlet connect-distributed` offer.
+public enum BuiltInPlugins {
+    /// The list, with one line for each module.
+    public static let all: [Plugin] = Array(
+        [
+            ConverterPlugins.all,
+            TransformPlugins.all,
+            FilePlugins.all,
+            HTTPPlugins.all,
+            S3Plugins.all,
+        ].joined())
+}

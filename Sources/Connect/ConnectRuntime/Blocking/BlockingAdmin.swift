@@ -1,0 +1,37 @@
+internal import Client
+internal import ClientAdmin
+internal import ConnectAPI
+internal import Model
+
+/// An admin client for threads that may block. Each operation uses its own connections, because operations are rare.
+struct BlockingAdmin: Sendable {
+    let client: ClientConfiguration
+    let runtime: ClientRuntime
+    var interruption: Interruption?
+
+    /// - Parameter operation: The words that complete "The worker could not".
+    func perform<Output: Sendable>(
+        _ operation: String, _ body: @escaping @Sendable (Admin) async throws -> Output
+    ) throws(ConnectError) -> Output {
+        let promise = Promise<Result<Output, ConnectError>>()
+        let task = Task { [client, runtime] in
+            let admin = Admin(client, runtime: runtime)
+            do { promise.resolve(.success(try await body(admin))) } catch {
+                promise.resolve(.failure(.failed(operation, error)))
+            }
+            await admin.close()
+        }
+        defer { task.cancel() }
+        return try promise.value(operation, interruption).get()
+    }
+
+    /// Creates a topic unless it exists. An existing topic needs no permission to create topics.
+    func ensureTopic(_ topic: NewTopic) throws(ConnectError) {
+        try perform("create topic \(topic.name)") { admin in
+            if case .success = try await admin.describeTopics([topic.name]).first?.1 { return }
+            do throws(ClientError) { try await admin.createTopics([topic]) } catch {
+                guard case .rejected(.topicAlreadyExists, _) = error else { throw error }
+            }
+        }
+    }
+}

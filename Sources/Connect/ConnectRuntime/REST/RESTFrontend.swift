@@ -1,0 +1,173 @@
+internal import Bytes
+internal import ConnectAPI
+internal import ConnectHerder
+internal import Cryptography
+internal import HTTPClient
+internal import HTTPRouting
+internal import Model
+internal import Platform
+internal import Ports
+internal import Telemetry
+internal import TextFormats
+
+/// The steps that all REST requests pass through: authentication, routing, forwarding to other workers, the format of
+/// errors, and the common response headers.
+final class RESTFrontend: Sendable {
+    /// The endpoints that a listener serves.
+    enum Scope {
+        case all, withoutAdmin, admin
+    }
+
+    private let api: RESTAPI
+    private let http: CurlHTTPClient
+    /// The passwords of the users, or nil if the API requires no authentication.
+    private let passwords: [String: String]?
+    private let log: Log
+    private let pool = BoundedWorkerPool(name: "connect-rest", threadsMax: 32, pendingMax: 512)
+
+    init(_ api: RESTAPI, http: CurlHTTPClient) throws(ConnectError) {
+        (self.api, self.http) = (api, http)
+        log = api.worker.logging.log("org.apache.kafka.connect.runtime.rest.RestServer")
+        guard let path = api.worker.config[WorkerSetting.credentialsFile] else {
+            passwords = nil
+            if api.worker.config[WorkerSetting.extensions].isEmpty { return }
+            throw ConnectError(
+                .config,
+                "rest.extension.classes requires authentication, but there are no credentials.",
+                remedy:
+                    "Set rest.basic.auth.file to the file that the JAAS section KafkaConnect names."
+            )
+        }
+        do { passwords = .init(try Properties(parsing: LinuxFileSystem().text(of: path))) } catch {
+            throw .failed("read rest.basic.auth.file", error)
+        }
+    }
+
+    var requiresAuthentication: Bool { passwords != nil }
+
+    /// Handles a request without blocking.
+    func handle(
+        _ request: HTTPRequest, scope: Scope, _ send: @escaping @Sendable (HTTPResponse) -> Void
+    ) {
+        let headers = commonHeaders(for: request)
+        let respond: @Sendable (HTTPResponse) -> Void = { response in
+            send(
+                HTTPResponse(
+                    status: response.status, headers: response.headers + headers,
+                    body: response.body))
+        }
+        // Internal requests bypass the pool, whose threads may be waiting for the worker that sent them.
+        if scope != .admin, Herder.isInternal(request) {
+            return api.herder.post { $0.handleInternal(request, respond: respond) }
+        }
+        if request.method == "OPTIONS" { return respond(HTTPResponse(status: 204)) }
+        guard isAuthenticated(request) else {
+            log.write(.warn, "authenticationFailed", peer: request.peer)
+            var response = RequestError(401, "The request needs a valid user name and password.")
+                .response
+            response.headers.append(HTTPHeaderField("WWW-Authenticate", "Basic realm=\"Connect\""))
+            return respond(response)
+        }
+        let isServed = scope == .all || (scope == .admin) == (request.segments.first == "admin")
+        switch isServed ? RESTAPI.router.match(request) : .notFound {
+        case .notFound: respond(RequestError(404, "HTTP 404 Not Found").response)
+        case .methodNotAllowed(let methods):
+            var response = RequestError(405, "HTTP 405 Method Not Allowed").response
+            response.headers.append(HTTPHeaderField("Allow", methods.joined(separator: ",")))
+            respond(response)
+        case .found where request.segments == ["health"]:
+            // A probe must not wait behind slow requests. It blocks only until the herder's next loop iteration.
+            respond(api.health())
+        case .found(let endpoint, let parameters):
+            let isQueued = pool.submit {
+                respond(self.run(endpoint, RESTAPI.Call(request: request, parameters: parameters)))
+            }
+            if !isQueued {
+                respond(
+                    RequestError(503, "The worker has too many pending requests. Retry later.")
+                        .response)
+            }
+        }
+    }
+
+    private func isAuthenticated(_ request: HTTPRequest) -> Bool {
+        guard let passwords else { return true }
+        guard let (user, password) = request.basicCredentials, let expected = passwords[user] else {
+            return false
+        }
+        return SharedBytes(utf8: expected).constantTimeEquals(SharedBytes(utf8: password))
+    }
+
+    private func commonHeaders(for request: HTTPRequest) -> [HTTPHeaderField] {
+        let config = api.worker.config
+        let (headers, origins) = (
+            config[WorkerSetting.responseHeaders], config[WorkerSetting.allowedOrigins]
+        )
+        guard let origin = request.header("Origin"),
+            origins.contains(origin) || origins.contains("*")
+        else { return headers }
+        return headers + [
+            HTTPHeaderField("Access-Control-Allow-Origin", origin),
+            HTTPHeaderField("Vary", "Origin"),
+            HTTPHeaderField("Access-Control-Allow-Methods", config[WorkerSetting.allowedMethods]),
+            HTTPHeaderField(
+                "Access-Control-Allow-Headers", "Accept,Authorization,Content-Type,X-Requested-With"
+            ),
+        ]
+    }
+
+    private func run(_ endpoint: RESTAPI.Endpoint, _ call: RESTAPI.Call) -> HTTPResponse {
+        guard api.hasStarted else {
+            return RequestError(503, "The worker is still starting.").response
+        }
+        let failure: RequestError
+        do { return try endpoint(api, call) } catch let error as RequestError {
+            if let url = error.forwardURL, call.flag("forward", default: true) {
+                return forward(call.request, to: url)
+            }
+            failure = error
+        } catch {
+            failure = RequestError(
+                (error as? ConnectError)?.kind == .config ? 400 : 500, "\(error)")
+        }
+        if failure.status >= 500 {
+            log.write(
+                .warn, "requestFailed", peer: call.request.peer,
+                ["path": call.request.target, "cause": failure])
+        }
+        return failure.response
+    }
+
+    /// Sends a request to another worker. As in Kafka, the parameter `forward` limits a request to two hops.
+    private func forward(_ request: HTTPRequest, to base: String) -> HTTPResponse {
+        let hop = (name: "forward", value: request.parameters("forward").isEmpty ? "true" : "false")
+        let query = (request.query.filter { $0.name != hop.name } + [hop])
+            .map { PercentEncoding.encode($0.name) + "=" + PercentEncoding.encode($0.value) }
+        let path = request.segments.map(PercentEncoding.encode).joined(separator: "/")
+        var forwarded = HTTPClientRequest(
+            method: request.method,
+            url: base + (base.hasSuffix("/") ? "" : "/") + path + "?"
+                + query.joined(separator: "&"),
+            headers: [HTTPHeaderField("Content-Type", "application/json")]
+                + request.headers.filter { $0.name.lowercased() == "authorization" },
+            body: request.body)
+        forwarded.timeout = .seconds(90)
+        forwarded.tls = api.worker.cluster?.tls ?? TLSSettings()
+        do {
+            let response = try http.perform(forwarded)
+            // The client's next request to this worker must see the change.
+            if response.isSuccess { try api.perform { $0.refreshConfig(then: $1) } }
+            let headers = response.headers.filter {
+                ["content-type", "location"].contains($0.name.lowercased())
+            }
+            return HTTPResponse(
+                status: response.status, headers: headers, body: .bytes(response.body))
+        } catch {
+            let message =
+                "The request could not be forwarded to \(base): \(error). Retry it. If the error persists, "
+            return RequestError(
+                500, message + "check that worker's listeners and rest.advertised.host.name."
+            ).response
+        }
+    }
+}

@@ -1,0 +1,135 @@
+package import ConnectAPI
+internal import ConnectCore
+
+/// The table of the connector settings that the worker interprets. It corresponds to Kafka's `ConnectorConfig`,
+/// `SourceConnectorConfig` and `SinkConnectorConfig`.
+package enum ConnectorSetting {
+    enum Tolerance: String, CaseIterable {
+        case none, all
+    }
+
+    enum ExactlyOnce: String, CaseIterable {
+        case requested, required
+    }
+
+    enum TransactionBoundary: String, CaseIterable {
+        case poll, interval, connector
+    }
+
+    static let name = ConfigKey.string("name", "The connector's unique name.").nonEmpty()
+        .require("The name must have at most 1000 bytes and no control characters.") {
+            $0.utf8.count <= 1_000
+                && !$0.unicodeScalars.contains { $0.properties.generalCategory == .control }
+        }.importance(.high).group("Common")
+    static let className = ConfigKey.string(
+        "connector.class", "The connector's class name or alias."
+    )
+    .importance(.high).group("Common")
+    static let tasksMax = ConfigKey.int(
+        "tasks.max", default: 1, in: 1...ConfigRecord.tasksMax, "The maximum number of tasks."
+    ).importance(.high).group("Common")
+    static let enforcesTasksMax = ConfigKey.boolean(
+        "tasks.max.enforce", default: true,
+        "Whether the connector fails if it generates too many tasks."
+    ).group("Common")
+    static let keyConverter = ConfigKey.className(
+        "key.converter", "The key converter, instead of the worker's."
+    )
+    .optional().group("Common")
+    static let valueConverter = ConfigKey.className(
+        "value.converter", "The value converter, instead of the worker's."
+    )
+    .optional().group("Common")
+    static let headerConverter = ConfigKey.className(
+        "header.converter", "The header converter, instead of the worker's."
+    )
+    .optional().group("Common")
+    static let transforms = aliases(
+        "transforms", "The aliases of the transforms, in the order in which they apply."
+    )
+    .group("Transforms")
+    static let predicates = aliases(
+        "predicates", "The aliases of the predicates that transforms use."
+    ).group("Predicates")
+
+    static let retryTimeout = ConfigKey.long(
+        "errors.retry.timeout", default: 0, in: -1...Int.max,
+        "The milliseconds for which a retriable error of a converter or transform is retried. -1 means forever."
+    ).group("Error Handling")
+    static let retryBackoffMax = ConfigKey.milliseconds(
+        "errors.retry.delay.max.ms", default: 60_000, "The maximum delay between retries."
+    ).group("Error Handling")
+    static let tolerance = ConfigKey<Tolerance>.choice(
+        "errors.tolerance", default: Tolerance.none,
+        "Whether a record that cannot be processed is skipped."
+    ).group("Error Handling")
+    static let logsErrors = ConfigKey.boolean(
+        "errors.log.enable", default: false,
+        "Whether the worker logs each record that cannot be processed."
+    ).group("Error Handling")
+    static let logsMessages = ConfigKey.boolean(
+        "errors.log.include.messages", default: false,
+        "Whether that log line identifies the record."
+    ).group("Error Handling")
+
+    static let topics = ConfigKey.list("topics", default: [], "The topics to consume.").importance(
+        .high
+    ).group("Common")
+    static let topicsPattern = ConfigKey.string(
+        "topics.regex", default: "", "A pattern for the topics to consume."
+    )
+    .importance(.high).group("Common")
+    static let deadLetterTopic = ConfigKey.string(
+        "errors.deadletterqueue.topic.name", default: "",
+        "The topic for records that cannot be processed."
+    ).group("Error Handling")
+    static let deadLetterReplicas = WorkerSetting.countOrBrokerDefault(
+        "errors.deadletterqueue.topic.replication.factor", 3,
+        "The replicas of the dead-letter topic, if it is created."
+    ).group("Error Handling")
+    static let addsDeadLetterHeaders = ConfigKey.boolean(
+        "errors.deadletterqueue.context.headers.enable", default: false,
+        "Whether dead-letter records have headers that describe their origin and the error."
+    ).group("Error Handling")
+
+    static let topicGroups = aliases("topic.creation.groups", "The groups of rules for new topics.")
+        .group("Topic Creation")
+    static let exactlyOnce = ConfigKey<ExactlyOnce>.choice(
+        "exactly.once.support", default: .requested,
+        "Whether the connector is rejected without exactly-once support."
+    ).group("Exactly Once Support")
+    static let boundary = ConfigKey<TransactionBoundary>.choice(
+        "transaction.boundary", default: .poll, "When an exactly-once task commits its transaction."
+    ).group("Exactly Once Support")
+    static let boundaryInterval = ConfigKey.milliseconds(
+        "transaction.boundary.interval.ms",
+        "The length of a transaction. The default is offset.flush.interval.ms."
+    ).optional().group("Exactly Once Support")
+    static let offsetsTopic = ConfigKey.string(
+        "offsets.storage.topic", "The connector's own topic for source offsets."
+    )
+    .nonEmpty().optional().group("offsets.topic")
+
+    package static let common: ConfigDefinition = [
+        name, className, tasksMax, enforcesTasksMax, keyConverter, valueConverter, headerConverter,
+        transforms,
+        predicates, retryTimeout, retryBackoffMax, tolerance, logsErrors, logsMessages,
+    ]
+    package static let sink: ConfigDefinition = [
+        topics, topicsPattern, deadLetterTopic, deadLetterReplicas, addsDeadLetterHeaders,
+    ]
+    package static let source: ConfigDefinition = [
+        topicGroups, exactlyOnce, boundary, boundaryInterval, offsetsTopic,
+    ]
+
+    static func definition(for plugin: Plugin) -> ConfigDefinition {
+        common + (plugin.kind == .sink ? sink : source)
+    }
+
+    private static func aliases(_ name: String, _ documentation: String) -> ConfigKey<[String]> {
+        ConfigKey.list(name, default: [], documentation)
+            .require("The list must have at most 100 distinct, non-empty aliases.") {
+                $0.count <= 100 && Set($0).count == $0.count && !$0.contains("")
+            }
+    }
+}

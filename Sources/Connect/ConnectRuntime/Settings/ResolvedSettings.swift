@@ -1,0 +1,73 @@
+internal import ClientSetup
+internal import Configuration
+internal import ConnectAPI
+internal import ConnectCore
+internal import TextFormats
+
+/// The settings of a connector or a task, with the variables of config providers replaced (KIP-297).
+struct ResolvedSettings: Sendable {
+    /// Secrets shorter than this are not masked in text, because they would match unrelated words.
+    private static let maskedLengthMin = 4
+
+    let raw: JobSettings
+    let values: JobSettings
+
+    /// Resolves `raw` with the providers that `worker` defines. Blocks on disk I/O.
+    init(_ raw: JobSettings, worker: JobSettings) throws(ConnectError) {
+        self.raw = raw
+        let isProviderSetting: (String) -> Bool = { $0.hasPrefix("config.providers") }
+        let variables = raw.filter { !isProviderSetting($0.key) && $0.value.contains("${") }
+        let input = variables.merging(worker.filter { isProviderSetting($0.key) }) { $1 }
+        do {
+            let resolved = JobSettings(try ConfigVariableResolver.resolve(Properties(input)))
+            values = raw.merging(resolved.filter { variables[$0.key] != nil }) { $1 }
+        } catch {
+            throw ConnectError(.failed, error.description)
+        }
+    }
+
+    /// Returns the values that messages must not contain, longest first: secret settings, and all provided values.
+    func secrets(_ definition: ConfigDefinition) -> [String] {
+        values.filter { definition.isSecret($0.key) || raw[$0.key] != $0.value }.map(\.value)
+            .filter { $0.utf8.count >= Self.maskedLengthMin }.sorted {
+                $0.utf8.count > $1.utf8.count
+            }
+    }
+
+    /// Puts the variables back into a task's settings, so that the config topic contains no provided value.
+    func restoringVariables(in task: JobSettings) -> JobSettings {
+        let provided = values.filter { raw[$0.key] != $0.value }.sorted { $0.key < $1.key }
+        var restored = task
+        for (name, value) in task {
+            let source = values[name] == value ? name : provided.first { $0.value == value }?.key
+            restored[name] = source.flatMap { raw[$0] } ?? value
+        }
+        return restored
+    }
+}
+
+extension String {
+    func masking(_ secrets: [String]) -> String {
+        secrets.reduce(self) { $0.replacing($1, with: Password.mask) }
+    }
+}
+
+extension JobSettings {
+    init(_ properties: Properties) {
+        self.init(properties.keys.compactMap { name in properties[name].map { (name, $0) } }) { $1 }
+    }
+
+    /// Returns the settings whose names start with `prefix`, with the prefix removed.
+    func withPrefix(_ prefix: String) -> JobSettings {
+        JobSettings(
+            compactMap { name, value in name.removing(prefix: prefix).map { (String($0), value) } }
+        ) { $1 }
+    }
+}
+
+extension Properties {
+    init(_ settings: JobSettings) {
+        self.init()
+        for (name, value) in settings.sorted(by: { $0.key < $1.key }) { self[name] = value }
+    }
+}

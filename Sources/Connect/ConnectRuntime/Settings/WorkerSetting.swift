@@ -1,0 +1,183 @@
+package import ConnectAPI
+
+/// The table of a worker's settings. Names and defaults are Kafka's, except where `docs/connect.md` lists a difference.
+package enum WorkerSetting {
+    enum ExactlyOnceSupport: String, CaseIterable {
+        case disabled, preparing, enabled
+    }
+
+    private static let jsonConverter = "org.apache.kafka.connect.json.JsonConverter"
+
+    /// Returns a setting for a timeout, which fits the protocol's 32-bit fields.
+    private static func timeout(
+        _ name: String, _ value: Int, minimum: Int = 0, _ documentation: String
+    ) -> ConfigKey<Duration> {
+        ConfigKey.int(name, default: value, in: minimum...Int(Int32.max), documentation).map {
+            .milliseconds($0)
+        }
+    }
+
+    static func countOrBrokerDefault(_ name: String, _ value: Int?, _ documentation: String)
+        -> ConfigKey<Int>
+    {
+        ConfigKey.int(name, default: value, in: -1...Int(Int16.max), documentation)
+            .require("The value must be positive, or -1 for the broker's default.") { $0 != 0 }
+    }
+
+    static let bootstrapServers = ConfigKey.list(
+        "bootstrap.servers", "The brokers to connect to first."
+    ).nonEmpty()
+    static let keyConverter = ConfigKey.className(
+        "key.converter", default: jsonConverter, "The default key converter.")
+    static let valueConverter = ConfigKey.className(
+        "value.converter", default: jsonConverter, "The default value converter.")
+    static let headerConverter = ConfigKey.className(
+        "header.converter", default: "org.apache.kafka.connect.storage.SimpleHeaderConverter",
+        "The default header converter.")
+    static let flushInterval = ConfigKey.milliseconds(
+        "offset.flush.interval.ms", default: 60_000, "The interval between a task's offset commits."
+    )
+    static let flushTimeout = timeout(
+        "offset.flush.timeout.ms", 5_000, "The timeout of an offset commit.")
+    static let shutdownTimeout = timeout(
+        "task.shutdown.graceful.timeout.ms", 5_000, "How long the worker waits for a task to stop.")
+    static let restartBackoff = timeout(
+        "task.restart.backoff.ms", 2_000, minimum: 1,
+        "The delay before a failed connector or task restarts. It doubles with each consecutive failure."
+    )
+    static let restartBackoffMax = timeout(
+        "task.restart.backoff.max.ms", 60_000, minimum: 1, "The maximum restart delay.")
+    static let restartAttempts = ConfigKey.int(
+        "task.restart.max.attempts", default: -1, in: -1...Int(Int32.max),
+        "The maximum number of consecutive restarts. -1 means no limit, and 0 disables restarts.")
+    static let tracksTopics = ConfigKey.boolean(
+        "topic.tracking.enable", default: true,
+        "Whether the worker records the topics that each connector uses.")
+    static let allowsTopicReset = ConfigKey.boolean(
+        "topic.tracking.allow.reset", default: true,
+        "Whether users may clear a connector's list of topics.")
+    static let createsTopics = ConfigKey.boolean(
+        "topic.creation.enable", default: true,
+        "Whether the worker applies a source's topic.creation settings.")
+    static let overridePolicy = ConfigKey.string(
+        "connector.client.config.override.policy", default: "All",
+        "The client settings that connectors may override: All, None, Principal or Allowlist."
+    ).map { text throws(InvalidValue) in
+        let simple = text.split(separator: ".").last ?? ""
+        let names = ["All", "None", "Principal", "Allowlist"]
+        guard
+            let name = names.first(where: {
+                simple == $0 || simple == $0 + "ConnectorClientConfigOverridePolicy"
+            })
+        else { throw InvalidValue("The value must be one of: \(names.joined(separator: ", ")).") }
+        return name
+    }
+    static let overrideAllowlist = ConfigKey.list(
+        "connector.client.config.override.allowlist", default: [],
+        "The settings that the Allowlist policy permits.")
+
+    static let listeners = ConfigKey.list(
+        "listeners", default: ["http://127.0.0.1:8083"], "The URLs on which the REST API listens."
+    ).nonEmpty().map(RESTListener.parse)
+    static let adminListeners = ConfigKey.list(
+        "admin.listeners",
+        "The URLs for /admin. If unset, `listeners` serves it. An empty list disables it."
+    ).map(RESTListener.parse).optional()
+    static let advertisedHost = ConfigKey.string(
+        "rest.advertised.host.name", default: "",
+        "The host name at which other workers reach this one.")
+    static let advertisedPort = ConfigKey.int(
+        "rest.advertised.port", in: 1...65_535, "The port at which other workers reach this one."
+    ).optional()
+    static let advertisedScheme = ConfigKey.string(
+        "rest.advertised.listener",
+        "The protocol with which other workers reach this one: http or https."
+    ).optional()
+    static let extensions = ConfigKey.list(
+        "rest.extension.classes", default: [],
+        "BasicAuthSecurityRestExtension requires basic authentication."
+    ).require("Only BasicAuthSecurityRestExtension is available.") {
+        $0.allSatisfy { $0.split(separator: ".").last == "BasicAuthSecurityRestExtension" }
+    }
+    static let credentialsFile = ConfigKey.string(
+        "rest.basic.auth.file",
+        "A file of user=password lines. If it is set, the REST API requires one of them."
+    ).optional()
+    static let allowedOrigins = ConfigKey.list(
+        "access.control.allow.origin", default: [],
+        "The origins that browsers may call the REST API from, or *.")
+    static let allowedMethods = ConfigKey.string(
+        "access.control.allow.methods", default: "GET,POST,HEAD",
+        "The methods of cross-origin requests.")
+    static let responseHeaders = ConfigKey.string(
+        "response.http.headers.config", default: "",
+        "Headers for all responses, as in `add Name: value, set Name: value`."
+    ).map(ResponseHeaderRules.parse)
+
+    static let offsetsFile = ConfigKey.string(
+        "offset.storage.file.filename", "The file for source offsets."
+    ).nonEmpty()
+
+    static let groupID = ConfigKey.string("group.id", "The name of the Connect cluster.").nonEmpty()
+        .require("The value is too long.") { $0.utf8.count <= 1_000 }
+    static let configTopic = ConfigKey.string(
+        "config.storage.topic", "The topic for configurations."
+    ).nonEmpty()
+    static let offsetTopic = ConfigKey.string(
+        "offset.storage.topic", "The topic for source offsets."
+    ).nonEmpty()
+    static let statusTopic = ConfigKey.string("status.storage.topic", "The topic for statuses.")
+        .nonEmpty()
+    static let offsetPartitions = countOrBrokerDefault(
+        "offset.storage.partitions", 25, "The offsets topic's partitions.")
+    static let statusPartitions = countOrBrokerDefault(
+        "status.storage.partitions", 5, "The status topic's partitions.")
+    static let configReplicas = countOrBrokerDefault(
+        "config.storage.replication.factor", 3, "The config topic's replicas.")
+    static let offsetReplicas = countOrBrokerDefault(
+        "offset.storage.replication.factor", 3, "The offsets topic's replicas.")
+    static let statusReplicas = countOrBrokerDefault(
+        "status.storage.replication.factor", 3, "The status topic's replicas.")
+    static let createsInternalTopics = ConfigKey.boolean(
+        "internal.topics.automatic.creation.enable", default: true,
+        "Whether the worker creates missing internal topics.")
+    static let sessionTimeout = timeout(
+        "session.timeout.ms", 10_000, minimum: 100,
+        "The time without a heartbeat after which a worker is lost.")
+    static let heartbeatInterval = timeout(
+        "heartbeat.interval.ms", 3_000, minimum: 1, "The interval between heartbeats.")
+    static let rebalanceTimeout = timeout(
+        "rebalance.timeout.ms", 60_000, minimum: 1, "How long a rebalance waits for a worker.")
+    static let lostWorkerDelay = timeout(
+        "scheduled.rebalance.max.delay.ms", 0,
+        "How long the connectors and tasks of a lost worker wait for its return.")
+    static let sessionKeyLifetime = timeout(
+        "inter.worker.key.ttl.ms", 3_600_000,
+        "The lifetime of the key that signs internal requests. 0 means forever.")
+    static let signatureAlgorithm = ConfigKey.string(
+        "inter.worker.signature.algorithm", default: "HmacSHA256",
+        "The algorithm that signs internal requests."
+    ).require("Only HmacSHA256 is available.") { $0 == "HmacSHA256" }
+    static let exactlyOnce = ConfigKey<ExactlyOnceSupport>.choice(
+        "exactly.once.source.support", default: .disabled,
+        "Whether source tasks write in transactions (KIP-618).")
+
+    /// The settings of all workers.
+    package static let common: ConfigDefinition = [
+        bootstrapServers, keyConverter, valueConverter, headerConverter, flushInterval,
+        flushTimeout, shutdownTimeout,
+        restartBackoff, restartBackoffMax, restartAttempts, tracksTopics, allowsTopicReset,
+        createsTopics,
+        overridePolicy, overrideAllowlist, listeners, adminListeners, advertisedHost,
+        advertisedPort, advertisedScheme,
+        extensions, credentialsFile, allowedOrigins, allowedMethods, responseHeaders,
+    ]
+    package static let standalone: ConfigDefinition = [offsetsFile]
+    package static let distributed: ConfigDefinition = [
+        groupID, configTopic, offsetTopic, statusTopic, offsetPartitions, statusPartitions,
+        configReplicas,
+        offsetReplicas, statusReplicas, createsInternalTopics, sessionTimeout, heartbeatInterval,
+        rebalanceTimeout,
+        lostWorkerDelay, sessionKeyLifetime, signatureAlgorithm, exactlyOnce,
+    ]
+}

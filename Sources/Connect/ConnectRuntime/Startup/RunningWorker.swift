@@ -1,0 +1,156 @@
+internal import Client
+internal import ClientAdmin
+internal import ClientSetup
+internal import ConnectAPI
+internal import ConnectCore
+internal import ConnectHerder
+internal import HTTPClient
+internal import HTTPRouting
+internal import HTTPServer
+internal import Model
+internal import Platform
+internal import Ports
+internal import Synchronization
+internal import Telemetry
+
+/// A worker with its threads, its REST listeners and its herder.
+final class RunningWorker {
+    /// The timeout of each step of the startup. The worker logs why it waits.
+    private static let startTimeout = Duration.minutes(5)
+    private static let clientThreadsMax = 8
+
+    let api: RESTAPI
+    let url: String
+    private let properties: WorkerProperties
+    private let herderThread: ClientThread
+    private let servers: [HTTPServer]
+
+    /// Binds the REST listeners and creates all components, without contacting Kafka.
+    init(_ properties: WorkerProperties, plugins: PluginRegistry, logging: Logging) throws {
+        let (config, log) = (
+            properties.config, logging.log("org.apache.kafka.connect.runtime.Herder")
+        )
+        self.properties = properties
+        // The servers start first, because the advertised URL needs their ports.
+        let frontend = Promise<RESTFrontend>()
+        let bound = try Self.listen(properties, frontend: frontend, log: log)
+        servers = bound.servers
+        let advertised = try properties.advertisedListener(among: bound.listeners)
+        url = "\(advertised.scheme)://\(advertised.authority)/"
+        let herderConfiguration = try properties.herder(advertising: advertised)
+
+        let warn: @Sendable (String) -> Void = {
+            log.write(.warn, "credentialRenewalFailed", peer: "", ["cause": $0])
+        }
+        herderThread = try ClientThread(name: "connect-herder", warn: warn)
+        let runtime = herderThread.runtime
+        let offsets =
+            herderConfiguration.cluster == nil
+            ? try OffsetStore(file: config[WorkerSetting.offsetsFile])
+            : OffsetStore(
+                topic: .offsets(named: Identifier(config[WorkerSetting.offsetTopic]), config),
+                client: properties.client,
+                runtime: runtime, log: log)
+        let threads = try (0..<min(HostProcess.processorCount, Self.clientThreadsMax)).map {
+            try ClientThread(name: "connect-io-\($0)", warn: warn)
+        }
+        let worker = Worker(
+            config: config, plugins: plugins, logging: logging,
+            cluster: herderConfiguration.cluster, offsets: offsets,
+            clientThreads: threads)
+        let (runner, http) = (
+            ThreadRunner(worker, on: runtime.loop, workerVersion: ConnectWorker.kafkaVersion),
+            CurlHTTPClient()
+        )
+        let herder = Herder(
+            herderConfiguration, runner: runner, runtime: runtime, http: http, log: log)
+        runner.herder = herder
+        api = RESTAPI(
+            worker, herder: LoopBound(herder, on: runtime.loop), version: ConnectWorker.kafkaVersion
+        )
+        herder.onLoggerLevel = { [weak api] name, text in
+            if let level = LogLevel(name: text) { _ = api?.setLevel(level, of: name) }
+        }
+        let handler = try RESTFrontend(api, http: http)
+        frontend.resolve(handler)
+        if !handler.requiresAuthentication,
+            bound.listeners.contains(where: { !Self.isLoopback($0.host) })
+        {
+            log.warn(
+                "restAPIUnauthenticated",
+                ["remedy": "Set rest.basic.auth.file, or restrict access to the listeners."])
+        }
+    }
+
+    private static func isLoopback(_ host: String) -> Bool {
+        host == "localhost" || host == "::1" || host.hasPrefix("127.")
+    }
+
+    /// Starts a server for each listener. Returns them, and the regular listeners with their actual ports.
+    private static func listen(
+        _ properties: WorkerProperties, frontend: Promise<RESTFrontend>, log: Log
+    ) throws -> (servers: [HTTPServer], listeners: [RESTListener]) {
+        let admin = properties.config[WorkerSetting.adminListeners]
+        let regular = properties.config[WorkerSetting.listeners]
+        let scoped: [(RESTListener, RESTFrontend.Scope)] =
+            regular.map { ($0, admin == nil ? .all : .withoutAdmin) }
+            + (admin ?? []).map { ($0, .admin) }
+        let servers = try scoped.map { listener, scope in
+            let prefixes =
+                (scope == .admin ? ["admin.listeners.https."] : []) + ["listeners.https."]
+            return try HTTPServer(
+                host: listener.host, port: listener.port,
+                tls: listener.scheme == "https" ? properties.restTLS(prefixes: prefixes) : nil,
+                onRejected: { log.write(.warn, "httpRequestRejected", peer: $0, ["cause": $1]) },
+                handler: { request, respond in
+                    guard let frontend = frontend.wait(for: .zero) else {
+                        return respond(RequestError(503, "The worker is still starting.").response)
+                    }
+                    frontend.handle(request, scope: scope, respond)
+                })
+        }
+        return (
+            servers,
+            zip(regular, servers).map {
+                RESTListener(scheme: $0.scheme, host: $0.host, port: $1.port)
+            }
+        )
+    }
+
+    /// Reads the worker's state from Kafka and joins the group. Returns the ID of the Kafka cluster.
+    func start(_ interruption: Interruption) throws -> String {
+        let admin = BlockingAdmin(
+            client: properties.client, runtime: herderThread.runtime, interruption: interruption)
+        let clusterID = try admin.perform("connect to Kafka") {
+            try await $0.describeCluster().clusterID
+        }
+        try api.worker.offsets.open(within: Self.startTimeout, interruption, log: api.worker.log)
+        let started = api.herder.promise(of: RequestError?.self) { $0.start(then: $1) }
+        if let error = try started.value(
+            "read its internal topics", within: Self.startTimeout, interruption)
+        {
+            throw error
+        }
+        let deadline = SystemClock.monotonic() + Self.startTimeout
+        while try !api.snapshot().isReady {
+            guard SystemClock.monotonic() < deadline else {
+                throw ConnectError(
+                    .failed, "The worker could not join its group. The log shows the cause.")
+            }
+            _ = Promise<Bool>().wait(for: .milliseconds(20), interruption)
+            try interruption.check()
+        }
+        return clusterID
+    }
+
+    /// Stops all connectors and tasks, which commit their offsets, and leaves the group.
+    func stop() {
+        let timeout = properties.config[WorkerSetting.shutdownTimeout] + .seconds(10)
+        let stopped = api.herder.promise(of: Bool.self) { herder, done in herder.stop { done(true) }
+        }
+        if stopped.wait(for: timeout) == nil {
+            api.worker.log.warn("shutdownTimedOut", ["timeout": timeout])
+        }
+        for server in servers { server.stop() }
+    }
+}

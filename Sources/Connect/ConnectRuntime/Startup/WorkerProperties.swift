@@ -1,0 +1,125 @@
+internal import Client
+internal import ClientSetup
+internal import Configuration
+internal import ConnectAPI
+internal import ConnectCore
+internal import ConnectHerder
+internal import Model
+internal import Networking
+internal import Ports
+internal import TextFormats
+
+/// A worker's validated properties, and the configurations that derive from them.
+struct WorkerProperties {
+    /// The prefixes of settings that other tables define, or that have no meaning without a JVM.
+    private static let otherPrefixes = [
+        "key.converter.", "value.converter.", "header.converter.", "producer.", "consumer.",
+        "admin.", "config.",
+        "offset.storage.", "status.storage.", "listeners.https.", "ssl.", "sasl.",
+        "security.protocol", "plugin.",
+        "file.connector.", "inter.worker.", "metric",
+    ]
+
+    let config: Config
+    let client: ClientConfiguration
+    private let isDistributed: Bool
+    private(set) var warnings: [String] = []
+
+    init(_ raw: JobSettings, isDistributed: Bool) throws(ConnectError) {
+        let settings = try ResolvedSettings(raw, worker: raw).values
+        let definition =
+            WorkerSetting.common
+            + (isDistributed ? WorkerSetting.distributed : WorkerSetting.standalone)
+        (config, self.isDistributed) = (try definition.parse(settings), isDistributed)
+        var warnings: [String] = []
+        var client = try ClientSettings.client(Properties(settings)) { warnings.append($0) }
+        if settings["client.id"] == nil { client.clientID = "connect-worker" }
+        self.client = client
+        let known = definition.entries.map(\.name) + ["bootstrap.servers"]
+        for name in (try? client.update(from: Properties(settings))) ?? []
+        where !known.contains(name) && !Self.otherPrefixes.contains(where: name.hasPrefix) {
+            let near = known.first { EditDistance.levenshtein.between(name, $0, limit: 2) != nil }
+            warnings.append(
+                "The setting \(name) is unknown and has no effect."
+                    + (near.map { " Did you mean \($0)?" } ?? ""))
+        }
+        self.warnings = warnings
+        if isDistributed,
+            config[WorkerSetting.heartbeatInterval] >= config[WorkerSetting.sessionTimeout]
+        {
+            throw ConnectError(
+                .config, "heartbeat.interval.ms must be less than session.timeout.ms.")
+        }
+    }
+
+    /// Returns the TLS settings of the REST API. As in Kafka, settings with the first of `prefixes` that is in use
+    /// replace all plain `ssl.` settings.
+    func restTLS(prefixes: [String] = ["listeners.https."]) throws(ConnectError) -> TLSSettings {
+        let settings =
+            prefixes.map { config.properties.withPrefix($0) }.first { !$0.isEmpty }
+            ?? config.properties
+        do { return try TLSSettings { settings[$0] } } catch {
+            throw ConnectError(.config, error.description)
+        }
+    }
+
+    /// Returns the address at which other workers reach this one. `listeners` has the ports that were bound.
+    func advertisedListener(among listeners: [RESTListener]) throws(ConnectError) -> RESTListener {
+        let hasHTTP = listeners.contains { $0.scheme == "http" }
+        let scheme =
+            config[WorkerSetting.advertisedScheme]?.lowercased() ?? (hasHTTP ? "http" : "https")
+        guard var listener = listeners.first(where: { $0.scheme == scheme }) else {
+            throw ConnectError(
+                .config, "rest.advertised.listener is \(scheme), but listeners has no such entry.")
+        }
+        let host = config[WorkerSetting.advertisedHost]
+        if !host.isEmpty || listener.isWildcard {
+            listener.host = host.isEmpty ? LocalHost.canonicalName : host
+        }
+        listener.port = config[WorkerSetting.advertisedPort].map(UInt16.init) ?? listener.port
+        return listener
+    }
+
+    func herder(advertising listener: RESTListener) throws(ConnectError) -> HerderConfiguration {
+        var herder = HerderConfiguration(
+            workerID: listener.authority, cluster: isDistributed ? try cluster(listener) : nil)
+        herder.restartPolicy.backoff = config[WorkerSetting.restartBackoff]
+        herder.restartPolicy.backoffMax = config[WorkerSetting.restartBackoffMax]
+        let attempts = config[WorkerSetting.restartAttempts]
+        herder.restartPolicy.attemptsMax = attempts < 0 ? nil : attempts
+        return herder
+    }
+
+    private func cluster(_ listener: RESTListener) throws(ConnectError)
+        -> HerderConfiguration.Cluster
+    {
+        let names = [
+            WorkerSetting.configTopic, WorkerSetting.statusTopic, WorkerSetting.offsetTopic,
+        ].map { config[$0] }
+        guard Set(names).count == names.count else {
+            throw ConnectError(
+                .config, "The config, status and offset storage topics must have different names.")
+        }
+        var membership = WorkerMembership.Configuration(
+            url: "\(listener.scheme)://\(listener.authority)/")
+        membership.sessionTimeout = config[WorkerSetting.sessionTimeout]
+        membership.heartbeatInterval = config[WorkerSetting.heartbeatInterval]
+        membership.rebalanceTimeout = config[WorkerSetting.rebalanceTimeout]
+        membership.lostWorkerDelay = config[WorkerSetting.lostWorkerDelay]
+        var cluster = HerderConfiguration.Cluster(
+            groupID: Identifier(config[WorkerSetting.groupID]), client: client,
+            membership: membership,
+            configTopic: InternalTopic(
+                Identifier(names[0]), prefix: "config.storage.", partitions: 1,
+                replicas: config[WorkerSetting.configReplicas], config),
+            statusTopic: InternalTopic(
+                Identifier(names[1]), prefix: "status.storage.",
+                partitions: config[WorkerSetting.statusPartitions],
+                replicas: config[WorkerSetting.statusReplicas], config))
+        cluster.hasTransactionalLeader = config[WorkerSetting.exactlyOnce] != .disabled
+        let lifetime = config[WorkerSetting.sessionKeyLifetime]
+        cluster.sessionKeyLifetime = lifetime == .zero ? nil : lifetime
+        if listener.scheme == "https" { cluster.tls = try restTLS() }
+        return cluster
+    }
+}

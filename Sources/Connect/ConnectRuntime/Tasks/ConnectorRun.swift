@@ -1,0 +1,49 @@
+internal import ConnectAPI
+internal import ConnectCore
+internal import ConnectHerder
+internal import Model
+internal import Ports
+
+/// One run of a connector, which generates the settings of its tasks. It corresponds to Kafka's `WorkerConnector`.
+struct ConnectorRun {
+    private let control: RunControl
+    private let services: PluginServices
+
+    init(_ control: RunControl, _ services: PluginServices) {
+        (self.control, self.services) = (control, services)
+    }
+
+    /// Runs the connector until it fails or is interrupted.
+    func run() throws(ConnectError) {
+        let connector = try services.makeConnector()
+        defer { connector.stop() }
+        try connector.start()
+        _ = control.confirmPauseState()
+        services.isReconfigurationRequested = true
+        while true {
+            let delay = try connector.refresh()
+            if exchange(&services.isReconfigurationRequested, with: false) {
+                let tasks = try tasks(of: connector)
+                control.herder.post { [id = control.id] in $0.runGeneratedTasks(id, tasks) }
+            }
+            repeat { try services.sleep(for: delay ?? .hours(24)) } while delay == nil
+        }
+    }
+
+    private func tasks(of connector: any Connector) throws(ConnectError) -> [JobSettings] {
+        let (setup, tasksMax) = (services.setup, services.setup.config[ConnectorSetting.tasksMax])
+        let tasks = try connector.taskConfigs(maxTasks: tasksMax)
+        let limit =
+            setup.config[ConnectorSetting.enforcesTasksMax] ? tasksMax : ConfigRecord.tasksMax
+        guard tasks.count <= limit else {
+            throw ConnectError(
+                .config, "The connector generated \(tasks.count) tasks, but the limit is \(limit).",
+                remedy: "Increase tasks.max.")
+        }
+        var additions = ["task.class": type(of: connector).taskClassName]
+        if setup.plugin.kind == .sink {
+            for name in ["topics", "topics.regex"] { additions[name] = setup.settings.values[name] }
+        }
+        return tasks.map { setup.settings.restoringVariables(in: $0.merging(additions) { $1 }) }
+    }
+}

@@ -1,0 +1,113 @@
+internal import ConnectAPI
+internal import ConnectCore
+internal import Model
+internal import Platform
+internal import Telemetry
+
+/// The worker's services for one instance of a plug-in. It is confined to the plug-in's thread.
+final class PluginServices: ConnectorContext {
+    let worker: Worker
+    let setup: ConnectorSetup
+    let job: Job
+    let log: PluginLog
+    let interruption: Interruption
+    /// The values that log lines and traces must not contain.
+    let secrets: [String]
+    var isReconfigurationRequested = false
+    var isCommitRequested = false
+    private var openedOffsets: ConnectorOffsets?
+
+    init(_ job: Job, _ setup: ConnectorSetup, worker: Worker, interruption: Interruption) {
+        (self.job, self.setup, self.worker, self.interruption) = (job, setup, worker, interruption)
+        let (secrets, output) = (
+            setup.secrets, worker.logging.log(setup.plugin.descriptor.className)
+        )
+        self.secrets = secrets
+        log = PluginLog { level, event, fields in
+            let level: LogLevel =
+                switch level {
+                case .debug: .debug
+                case .info: .info
+                case .warn: .warn
+                case .error: .error
+                }
+            guard output.isEnabled(level) else { return }
+            var line = job.logFields
+            for (name, value) in fields() { line.append(name, value.description.masking(secrets)) }
+            output.write(level, event, line)
+        }
+    }
+
+    var connectorName: String { job.connector }
+    var workerProperties: [String: String] { worker.config.properties }
+    var currentTimeMillis: Int64 { SystemClock.wall().rawValue }
+    var uptime: Duration { SystemClock.monotonic() - Instant.zero }
+
+    func sleep(for duration: Duration) throws(ConnectError) {
+        _ = Promise<Bool>().wait(for: max(duration, .zero), interruption)
+        try interruption.check()
+    }
+
+    func requestTaskReconfiguration() { isReconfigurationRequested = true }
+
+    func offsets(for partitions: [SourcePartition]) throws(ConnectError) -> [SourcePartition:
+        SourceOffset]
+    {
+        let wanted = Set(partitions)
+        return try storedOffsets().read(interruption).filter { wanted.contains($0.key) }
+    }
+
+    /// Returns the connector's source offsets, which are opened on first use.
+    func storedOffsets() throws(ConnectError) -> ConnectorOffsets {
+        if let openedOffsets { return openedOffsets }
+        let offsets = try worker.openOffsets(of: setup, interruption)
+        openedOffsets = offsets
+        return offsets
+    }
+
+    /// Creates an instance of the connector, without starting it.
+    func makeConnector() throws(ConnectError) -> any Connector {
+        guard let type = setup.plugin.connectorType else {
+            preconditionFailure("The plug-in is not a connector.")
+        }
+        return try type.init(
+            config: setup.plugin.descriptor.config.parse(setup.settings.values), context: self)
+    }
+
+    func count(_ counter: TaskCounter, _ amount: Int = 1) {
+        worker.metrics.add(amount, to: counter, of: job)
+    }
+
+    /// Logs a problem that can repeat often, at most once per interval.
+    func warn(_ event: String, _ cause: any Error) {
+        worker.log.write(
+            .warn, event, peer: job.description, ["cause": "\(cause)".masking(secrets)])
+    }
+}
+
+extension Job {
+    var logFields: LogFields {
+        task.map { ["connector": connector, "task": $0] } ?? ["connector": connector]
+    }
+}
+
+/// A task's context, whose general services come from `PluginServices`.
+protocol ServicedTaskContext: TaskContext {
+    var services: PluginServices { get }
+}
+
+extension ServicedTaskContext {
+    var connectorName: String { services.connectorName }
+    var log: PluginLog { services.log }
+    var interruption: Interruption { services.interruption }
+    var workerProperties: [String: String] { services.workerProperties }
+    var currentTimeMillis: Int64 { services.currentTimeMillis }
+    var uptime: Duration { services.uptime }
+    var taskID: Int { services.job.task ?? 0 }
+
+    func sleep(for duration: Duration) throws(ConnectError) { try services.sleep(for: duration) }
+    func reportProgress(_ progress: TaskProgress?) {
+        services.worker.metrics.setProgress(progress, of: services.job)
+    }
+    func requestCommit() { services.isCommitRequested = true }
+}

@@ -1,0 +1,126 @@
+"""Tests a cluster of Connect workers: forwarding, rebalancing, failover and exactly-once sources."""
+
+import os
+import signal
+import tempfile
+import unittest
+
+from cluster import Cluster
+from databases import eventually
+from standalone_worker import MARTLET, StandaloneWorker, TopicReader
+from test_connect_standalone import STRINGS, append, lines_of, states
+
+
+def distributed_worker(cluster, directory, port, group, command=None, **properties):
+    """Returns a worker of the Connect cluster `group`, which has not started yet."""
+    topics = {f"{kind}.storage.{key}": value for kind in ("config", "offset", "status")
+              for key, value in (("topic", f"{group}-{kind}"), ("replication.factor", 1))}
+    return StandaloneWorker(
+        cluster, directory, port, command or [MARTLET[0], "connect-distributed"], group_id=group, **topics,
+        offset_storage_partitions=2, status_storage_partitions=2, heartbeat_interval_ms=500,
+        file_connector_directories=directory, task_shutdown_graceful_timeout_ms=30000, **properties)
+
+
+class DistributedWorkerTests(unittest.TestCase):
+    def setUp(self):
+        self.cluster = Cluster(1, group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1,
+                               transaction_state_log_num_partitions=1, transaction_state_log_replication_factor=1,
+                               transaction_state_log_min_isr=1)
+        self.addCleanup(self.cluster.stop)
+        self.cluster.start(timeout=120)
+        self.directory = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-connect-"))
+        self.reader = TopicReader(self.cluster)
+        self.addCleanup(self.reader.close)
+        self.workers = []
+
+    def start_workers(self, count, **properties):
+        for number in range(count):
+            worker = distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, "g", **properties)
+            self.addCleanup(worker.kill)
+            self.workers.append(worker.start())
+        return self.workers
+
+    def wait_for(self, expected, read):
+        logs = lambda: "\n".join(worker.log()[-2500:] for worker in self.workers)
+        eventually(lambda: read() == expected, lambda: f"{expected}, not {read()}\n{logs()}")
+
+    def source(self, name, **more):
+        return {"connector.class": "FileStreamSource", "file": f"{self.directory}/{name}.in", "topic": name, **STRINGS, **more}
+
+    def owner(self, name, via):
+        """Returns the worker on which the connector's first task is running, or None."""
+        tasks = via.request("GET", f"/connectors/{name}/status")[1].get("tasks")
+        running = tasks[0]["worker_id"] if tasks and tasks[0]["state"] == "RUNNING" else None
+        return next((worker for worker in self.workers if running == f"127.0.0.1:{worker.port}"), None)
+
+    def test_a_follower_forwards_requests_and_takes_over_from_a_killed_leader(self):
+        leader, follower = self.start_workers(2)
+        path, output = f"{self.directory}/t.in", f"{self.directory}/t.out"
+        append(path, ["one"])
+        follower.create("in", self.source("t"))
+        follower.create("out", {"connector.class": "FileStreamSink", "file": output, "topics": "t", **STRINGS})
+        self.assertEqual(follower.request("GET", "/connectors")[1], ["in", "out"])
+        self.assertEqual(follower.request("DELETE", "/connectors/in?forward=false")[0], 409)
+        self.wait_for({leader, follower}, lambda: {self.owner(name, leader) for name in ("in", "out")})
+        for name in "in", "out":
+            self.assertEqual(follower.request("POST", f"/connectors/{name}/tasks/0/restart")[0], 204)
+        self.assertEqual(leader.request("POST", "/connectors/in/tasks", [{"file": "/etc/passwd"}])[0], 400)
+        self.assertEqual(leader.request("PUT", "/admin/loggers/root?scope=cluster", {"level": "DEBUG"})[0], 204)
+        self.wait_for("DEBUG", lambda: follower.request("GET", "/admin/loggers/root")[1]["level"])
+        self.wait_for([{"position": 4}, {"kafka_offset": 1}], lambda: [leader.offset("in"), leader.offset("out")])
+
+        leader.kill()
+        self.wait_for({follower}, lambda: {self.owner(name, follower) for name in ("in", "out")})
+        append(path, ["two"])
+        self.wait_for(["one", "two"], lambda: lines_of(output))
+
+        self.assertEqual(follower.request("PUT", "/connectors/out/pause")[0], 202)
+        self.assertEqual(follower.terminate(), 0)
+        leader.start()
+        self.wait_for([["RUNNING"] * 2, ["PAUSED"] * 2], lambda: [states(leader, "in"), states(leader, "out")])
+        append(path, ["three"])
+        self.wait_for([b"one", b"two", b"three"], lambda: [record.value() for record in self.reader.read("t")])
+
+    def test_an_exactly_once_source_writes_no_duplicate_when_workers_die_or_freeze(self):
+        workers = self.start_workers(2, exactly_once_source_support="enabled", session_timeout_ms=6000)
+        path, written = f"{self.directory}/once.in", []
+
+        def write_more():
+            lines = [str(len(written) + number) for number in range(20000)]
+            written.extend(lines)
+            append(path, lines)
+
+        settings = {"exactly.once.support": "required", "batch.size": "200", "offsets.storage.topic": "own-offsets"}
+        workers[1].create("once", self.source("once", **settings))
+        for fault in signal.SIGKILL, signal.SIGSTOP:
+            victim = eventually(lambda: self.owner("once", workers[0]), "a running task")
+            other = workers[1 - workers.index(victim)]
+            before = len(self.reader.read("once"))
+            write_more()
+            eventually(lambda: len(self.reader.read("once")) > before, "the first records")
+            victim.process.send_signal(fault)
+            write_more()
+            self.wait_for(other, lambda: self.owner("once", other))
+            if fault == signal.SIGKILL:
+                victim.process.wait()
+                victim.start()
+            else:
+                victim.process.send_signal(signal.SIGCONT)
+            self.wait_for({"position": os.path.getsize(path)}, lambda: other.offset("once"))
+        self.assertEqual([record.value().decode() for record in self.reader.read("once")], written)
+        self.assertEqual(workers[0].request("PUT", "/connectors/once/stop")[0], 204)
+        self.assertEqual(workers[1].request("DELETE", "/connectors/once/offsets")[0], 200)
+        self.assertEqual(workers[0].offset("once"), {})
+
+    def test_a_worker_does_not_start_with_unsuitable_internal_topics(self):
+        worker = distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60, "g",
+                                    internal_topics_automatic_creation_enable="false")
+        self.addCleanup(worker.kill)
+        self.assertRaisesRegex(AssertionError, "g-offset does not exist", worker.start)
+        for kind in "offset", "status", "config":
+            self.cluster.create_topic(f"g-{kind}", partitions=2, cleanup_policy="compact")
+        self.assertRaisesRegex(AssertionError, "g-config has 2 partitions", worker.start)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,74 @@
+"""Replaces Kafka's Connect workers with Martlet's and back, and checks that connectors continue from their offsets."""
+
+import os
+import tempfile
+import unittest
+
+import distribution
+from cluster import Cluster
+from databases import eventually
+from standalone_worker import StandaloneWorker, TopicReader
+from test_connect_distributed import distributed_worker
+from test_connect_standalone import STRINGS, append, lines_of, states
+
+
+def kafka_worker(script):
+    return distribution.java(distribution.main_class(script))
+
+
+class WorkerTakeover(unittest.TestCase):
+    def setUp(self):
+        self.cluster = Cluster(1, group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1,
+                               transaction_state_log_num_partitions=1, transaction_state_log_replication_factor=1,
+                               transaction_state_log_min_isr=1)
+        self.addCleanup(self.cluster.stop)
+        self.cluster.start(timeout=120)
+        self.directory = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-connect-"))
+        self.reader = TopicReader(self.cluster)
+        self.addCleanup(self.reader.close)
+        self.input, self.output, self.lines = f"{self.directory}/in", f"{self.directory}/out", []
+        self.source = {"connector.class": "FileStreamSource", "file": self.input, "topic": "lines", **STRINGS}
+
+    def start(self, worker):
+        self.addCleanup(worker.kill)
+        return worker.start()
+
+    def copy_a_line(self, worker):
+        """Appends a line, and checks that the topic has each line once."""
+        self.lines.append(f"line {len(self.lines)}")
+        append(self.input, self.lines[-1:])
+        eventually(lambda: worker.offset("in") == {"position": os.path.getsize(self.input)}, worker.log, timeout=300)
+        self.assertEqual([record.value().decode() for record in self.reader.read("lines")], self.lines)
+
+    def test_standalone_workers_read_each_others_offsets_file(self):
+        for command in kafka_worker("connect-standalone"), None, kafka_worker("connect-standalone"):
+            worker = self.start(StandaloneWorker(self.cluster, self.directory, self.cluster.port_base + 60, command,
+                                                 file_connector_directories=self.directory, plugin_discovery="service_load"))
+            worker.create("in", self.source)
+            self.copy_a_line(worker)
+            worker.terminate()
+
+    def test_distributed_workers_form_one_cluster_and_take_over_from_each_other(self):
+        settings = {"exactly_once_source_support": "enabled", "plugin_discovery": "service_load",
+                    "scheduled_rebalance_max_delay_ms": 0}
+        kafka, martlet = (
+            distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, "g", command, **settings)
+            for number, command in enumerate([kafka_worker("connect-distributed"), None]))
+        self.start(kafka).create("in", self.source)
+        self.copy_a_line(kafka)
+        # Each implementation is the leader once, while the other one joins, forwards a request and runs a connector.
+        for leader, follower, sink in (kafka, martlet, "first"), (martlet, kafka, "second"):
+            self.start(follower)
+            config = {"connector.class": "FileStreamSink", "file": self.output + sink, "topics": "lines", **STRINGS,
+                      "consumer.override.isolation.level": "read_committed"}
+            eventually(lambda: follower.request("PUT", f"/connectors/{sink}/config", config)[0] in (200, 201), follower.log)
+            eventually(lambda: lines_of(self.output + sink) == self.lines, lambda: leader.log() + follower.log(), timeout=300)
+            eventually(lambda: len({status["status"]["connector"]["worker_id"] for status in
+                                    leader.request("GET", "/connectors?expand=status")[1].values()}) == 2, "a rebalance")
+            leader.terminate()
+            self.copy_a_line(follower)
+            eventually(lambda: states(follower, sink) == ["RUNNING"] * 2, follower.log)
+
+
+if __name__ == "__main__":
+    unittest.main()
