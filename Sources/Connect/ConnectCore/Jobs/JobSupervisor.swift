@@ -31,7 +31,7 @@ public struct JobSupervisor: Sendable {
         var phase = Phase.idle
         /// The `JobSpec.version` of the last run.
         var version: Int64?
-        /// Whether the run was asked to pause.
+        /// Whether a pause was requested.
         var isPaused = false
         /// The state that the run has confirmed, or nil while it is starting.
         var runState: JobStatus.State?
