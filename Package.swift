@@ -285,8 +285,8 @@ let connect: [Target] = [
     module(
         "ConnectPlugins", in: "Connect",
         uses: [
-            "ConnectAPI", "ConnectConverters", "ConnectTransforms", "ConnectFiles", "ConnectHTTP",
-            "ConnectS3",
+            "ConnectAPI", "ConnectConverters", "ConnectTransforms", "ConnectFiles",
+            "ConnectPostgres", "ConnectSQL", "ConnectHTTP", "ConnectS3",
         ], optimize: .buildTime),
     module(
         "MartletConnect", in: "Connect",

@@ -2,7 +2,9 @@ public import ConnectAPI
 internal import ConnectConverters
 internal import ConnectFiles
 internal import ConnectHTTP
+internal import ConnectPostgres
 internal import ConnectS3
+internal import ConnectSQL
 internal import ConnectTransforms
 
 /// The plug-ins that `martlet connect-standalone` and `martlet connect-distributed` offer.
@@ -15,5 +17,7 @@ public enum BuiltInPlugins {
             FilePlugins.all,
             HTTPPlugins.all,
             S3Plugins.all,
+            PostgresPlugins.all,
+            SQLPlugins.all,
         ].joined())
 }
