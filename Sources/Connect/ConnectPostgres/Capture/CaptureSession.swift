@@ -22,7 +22,7 @@ final class CaptureSession {
     let catalog: PostgresCatalog
     /// Nil with `snapshot.mode=initial_only`.
     private(set) var stream: PostgresReplicationStream?
-    /// True if the server has asked for a status update. During a shutdown, it waits until its WAL is confirmed.
+    /// True if the server has requested a status update. During a shutdown, it waits until its WAL is confirmed.
     var isServerWaiting = false
 
     private let settings: PostgresSettings
