@@ -9,6 +9,8 @@ import os
 import re
 
 RECORDED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "debezium_events.json")
+# The insert position of the WAL is beyond the LSN of the next change if a page header lies between them.
+PAGE_HEADER = 40
 LARGE = "(SELECT string_agg(md5(n::text), '') FROM generate_series(1, 80) n)"
 
 # Each type has a column in the table `types`, and row N holds the Nth value of each type.
@@ -221,8 +223,11 @@ def capture(name, worker, postgres, reader):
     worker.create(name, {**postgres.debezium_settings(name), **case["settings"]})
     try:
         worker.wait(name, lambda: len(reader.read(f"{name}.public.zz_end")) == 2, f"the snapshot of {name}", 600)
-        postgres.sql(case["changes"] + "INSERT INTO zz_end VALUES (3)", name)
+        lsn = postgres.sql(case["changes"] + """SELECT pg_current_wal_insert_lsn() - '0/0';
+                           INSERT INTO zz_end VALUES (3)""", name)[-1][0]
         worker.wait(name, lambda: len(reader.read(f"{name}.public.zz_end")) == 3, f"the changes of {name}", 600)
+        # Other topics may lag behind. The offset is stored when all of them have their events.
+        worker.wait(name, lambda: worker.offset(name).get("lsn", 0) >= int(lsn) - PAGE_HEADER, f"the offset of {name}")
     finally:
         worker.delete(name)
     return {topic: describe(reader.read(topic)) for topic in reader.topics(f"{name}.")}

@@ -37,7 +37,6 @@ class StandaloneWorker:
         return self
 
     def is_ready(self):
-        assert self.process.poll() is None, f"the worker exited\n{self.log()[-3000:]}"
         try:
             return self.request("GET", "/health")[0] == 200
         except (OSError, ValueError):
@@ -65,6 +64,9 @@ class StandaloneWorker:
             response = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=180)
         except urllib.error.HTTPError as error:
             response = error
+        except OSError:
+            assert self.process.poll() is None, f"the worker exited\n{self.log()[-6000:]}"
+            raise
         with response:
             return response.status, json.loads(response.read() or "null")
 

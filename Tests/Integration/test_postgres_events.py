@@ -17,4 +17,4 @@ class RecordedEvents(WorkerTestCase):
             with self.subTest(name):
                 actual = debezium_cases.capture(name, self.worker, postgres, self.reader)
                 differences = debezium_cases.unexpected_differences(expected, actual)
-                self.assertFalse(differences, "\n" + "\n".join(differences[:40]))
+                self.assertEqual(len(differences), 0, "\n" + "\n".join(differences[:40]))

@@ -149,7 +149,7 @@ class Scenarios:
         self.assertEqual(self.reader.payloads("from-orders")[3]["amount"], 4)
 
     def test_timestamp_modes_find_updates_and_rows_with_equal_timestamps(self):
-        self.database.sql(f"""CREATE TABLE dated (id int PRIMARY KEY, created {self.TIMESTAMP} NOT NULL,
+        self.database.sql(f"""CREATE TABLE dated (id int NOT NULL, created {self.TIMESTAMP} NOT NULL,
             changed {self.TIMESTAMP}); INSERT INTO dated VALUES (2, '2020-01-01 00:00:00.5', NULL),
             (1, '2020-01-02 00:00:00.25', NULL), (9, '2999-01-01 00:00:00', NULL)""")
         common = {"timestamp_column_name": "changed,created", "batch_max_rows": 1, "db_timezone": "America/New_York"}

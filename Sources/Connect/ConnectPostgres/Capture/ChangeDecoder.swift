@@ -181,6 +181,7 @@ final class ChangeDecoder {
     private func rowChange(
         _ type: Unicode.Scalar, in table: CapturedTable, bytes: [UInt8], hasOld: Bool
     ) throws {
+        guard type != "U" || !skipped.contains(.update) else { return }
         let before = hasOld ? try table.row(old, in: bytes, isOld: true) : nil
         guard type != "D" else { return write(.delete, to: table, rows: (before, nil)) }
         let after = try table.row(new, in: bytes)

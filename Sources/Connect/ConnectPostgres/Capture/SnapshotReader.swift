@@ -36,6 +36,8 @@ final class SnapshotReader {
         var tuple = Tuple()
         var scan: Scan?
         var isFirstInTable = false
+
+        mutating func parse() { tuple.parse(copyLine: &bytes) }
     }
 
     let visibility: SnapshotVisibility
@@ -49,6 +51,7 @@ final class SnapshotReader {
     private let catalog: PostgresCatalog
     private let settings: PostgresSettings
     private let writer: EventWriter
+    private let firstTable: TableName?
     private var source: EventSource
     private var remaining: ArraySlice<PostgresCatalog.Table>
     private var scan: Scan?
@@ -68,6 +71,7 @@ final class SnapshotReader {
         self.catalog = catalog
         (settings, writer) = output
         rows = request.rows
+        firstTable = tables.first?.name
         estimatedRows = tables.reduce(0) { $0 + $1.estimatedRows }
         remaining = tables.drop { table in request.cursor.map { table.name < $0.table } ?? false }
         let connection = catalog.connection
@@ -122,7 +126,7 @@ final class SnapshotReader {
             return request.kind == .incremental
                 ? try finish(writesHeldRow: scan.count <= scan.limit ?? .max) : .row(bytes: 0)
         case .message:
-            incoming.tuple.parse(copyLine: &incoming.bytes)
+            incoming.parse()
             // The query ends with an extra column, because a row without columns would look like one empty text.
             guard incoming.tuple.cells.popLast() != nil,
                 scan.keyIndexes.allSatisfy({ $0 < incoming.tuple.cells.count })
@@ -138,10 +142,15 @@ final class SnapshotReader {
 
     private func writeHeldRow(ending: SnapshotMarker?) throws {
         guard let scan = held.scan else { return }
-        let marker =
-            request.kind == .incremental
-            ? .incremental
-            : ending ?? (rows == 0 ? .first : held.isFirstInTable ? .firstInTable : .middle)
+        let isFirst = rows == 0 && scan.table.name == firstTable
+        let marker: SnapshotMarker =
+            if request.kind == .incremental {
+                .incremental
+            } else if isFirst && ending != .last {
+                .first
+            } else {
+                ending ?? (held.isFirstInTable ? .firstInTable : .middle)
+            }
         if scan.block?.marker != marker {
             source.marker = marker
             scan.block = (marker, writer.block(source, table: scan.table.name))

@@ -75,7 +75,7 @@ final class EventWriter {
         let values: [Value] = [
             .string(Self.debeziumVersion), .string("postgresql"), .string(prefix),
             .int64(source.time / 1_000),
-            .string(source.marker.rawValue), .string(database),
+            source.marker == .streamed ? .null : .string(source.marker.rawValue), .string(database),
             .string(String(decoding: scratch, as: UTF8.self)),
             .int64(source.time), .int64(source.time &* 1_000), .string(table.schema),
             .string(table.table),

@@ -112,6 +112,8 @@ final class ExtractNewRecordState: Transformation {
     private let usesDefaults: Bool
     private let fields: [Reference]
     private let headers: [Reference]
+    /// The headers that were added to the last delete event. Its tombstone has no metadata, so it repeats them.
+    private var deleteHeaders: [Header] = []
     private var plans = SchemaCache<Plan?>()
 
     private var rewrites: Bool { mode == .rewrite || mode == .rewriteWithTombstone }
@@ -137,9 +139,7 @@ final class ExtractNewRecordState: Transformation {
     func apply(_ input: ConnectRecord) throws(ConnectError) -> ConnectRecord? {
         var record = input
         guard !record.value.value.isNull else {
-            record.headers += headers.filter { $0.field == "op" }.map {
-                Header($0.name, SchemaAndValue(.string, .string("d")))
-            }
+            record.headers += deleteHeaders
             return keepsTombstones ? record : nil
         }
         guard let envelope = record.value.value.struct,
@@ -148,12 +148,13 @@ final class ExtractNewRecordState: Transformation {
             return record
         }
         let after = envelope.values[plan.after.index].struct
-        guard let row = after ?? envelope.values[plan.before.index].struct,
-            after != nil || mode != .drop
-        else { return nil }
-        record.headers += plan.headers.map {
+        guard let row = after ?? envelope.values[plan.before.index].struct else { return nil }
+        let added = plan.headers.map {
             Header($0.name, SchemaAndValue($0.schema, $0.value(in: envelope)))
         }
+        if after == nil { deleteHeaders = added }
+        guard after != nil || mode != .drop else { return nil }
+        record.headers += added
         if !routingField.isEmpty {
             guard let topic = row[routingField] else {
                 throw ConnectError(
