@@ -91,8 +91,9 @@ class DistributedWorkerTests(unittest.TestCase):
             append(path, lines)
 
         settings = {"exactly.once.support": "required", "batch.size": "200", "offsets.storage.topic": "own-offsets"}
-        workers[1].create("once", self.source("once", **settings))
-        for fault in signal.SIGKILL, signal.SIGSTOP:
+        settings["transaction.boundary.interval.ms"] = "100"
+        for fault, boundary in (signal.SIGKILL, "poll"), (signal.SIGSTOP, "interval"):
+            workers[1].create("once", self.source("once", **settings, **{"transaction.boundary": boundary}))
             victim = eventually(lambda: self.owner("once", workers[0]), "a running task")
             other = workers[1 - workers.index(victim)]
             before = len(self.reader.read("once"))

@@ -131,14 +131,13 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.wait_for({"position": 6}, lambda: self.worker.offset("moved"))
         self.wait_for({"kafka_offset": 2}, lambda: self.worker.offset("copy"))
         self.expect(400, "DELETE", "/connectors/moved/offsets")
-        for name, offset in ("moved", {"position": 3}), ("copy", {"kafka_offset": 1}):
+        for name, offset, repeats in ("moved", {"position": 3}, 2), ("copy", {"kafka_offset": 1}, 4):
             self.expect(204, "PUT", f"/connectors/{name}/stop")
             body = self.expect(200, "GET", f"/connectors/{name}/offsets")
             body["offsets"][0]["offset"] = offset
             self.expect(200, "PATCH", f"/connectors/{name}/offsets", body)
             self.expect(202, "PUT", f"/connectors/{name}/resume")
-        self.wait_for(["aa", "bb", "bb"], lambda: self.texts("moved"))
-        self.wait_for(["aa", "bb", "bb", "bb", "bb"], lambda: lines_of(self.path("moved.out")))
+            self.wait_for(["aa"] + ["bb"] * repeats, lambda: lines_of(self.path("moved.out")))
         for name in "moved", "copy":
             self.expect(204, "PUT", f"/connectors/{name}/stop")
             self.expect(200, "DELETE", f"/connectors/{name}/offsets")
@@ -154,7 +153,8 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.assertIn("transforms.r.regex", self.expect(400, "PUT", "/connectors/n/config", self.sink("t", **transform))["message"])
         unknown = self.expect(400, "PUT", "/connectors/n/config", {"connector.class": "com.example.Missing"})
         self.assertIn("FileStreamSinkConnector", unknown["message"])
-        for body in [], {"name": "n"}, {"name": "", "config": self.sink("t")}, {"name": "n", "config": {"a": {}}}:
+        huge = {"name": "n", "config": self.sink("t", **{str(number): "" for number in range(100_000)})}
+        for body in [], {"name": "n"}, {"name": "", "config": self.sink("t")}, {"name": "n", "config": {"a": {}}}, huge:
             self.expect(400, "POST", "/connectors", body)
         self.assertEqual(self.expect(200, "GET", "/connectors"), [])
 
@@ -261,7 +261,7 @@ class StandaloneWorkerTests(WorkerTestCase):
         os.mkdir(directory)
         worker = StandaloneWorker(self.cluster, directory, self.cluster.port_base + 63, file_connector_directories=self.directory)
         self.addCleanup(worker.kill)
-        append(f"{directory}/c.properties", [f"{key}={value}" for key, value in self.source("loaded", name="loaded").items()])
+        append(f"{directory}/c.properties", [f"{key}={value}" for key, value in self.source("loaded").items()] + ["name=loaded"])
         # The worker's own file must come first, so it becomes part of the command.
         worker.command, worker.config = [*worker.command, worker.config], f"{directory}/c.properties"
         self.assertEqual(worker.start().request("GET", "/connectors")[1], ["loaded"])

@@ -78,7 +78,9 @@ public final class TopicLog: RecordLog {
                     {
                         return then(.rejected(.invalidConfig, message: problem))
                     }
-                    readToEnd(then: then)
+                    guard topic.isReadLazily else { return readToEnd(then: then) }
+                    assign(partitionCount: leaders.count)
+                    then(nil)
                 }
             }
         }
@@ -123,10 +125,7 @@ public final class TopicLog: RecordLog {
             switch result {
             case .success(let ends):
                 readers[id]?.ends = ends
-                if ends.count > partitionCount {
-                    partitionCount = ends.count
-                    consumer.assign(ends.keys.sorted().map { ($0, .current) })
-                }
+                assign(partitionCount: ends.count)
                 checkReaders()
             case .failure(let error) where error.isTransient:
                 readers[id]?.lastFailure = error
@@ -134,6 +133,12 @@ public final class TopicLog: RecordLog {
             case .failure(let error): readers.removeValue(forKey: id)?.then(error)
             }
         }
+    }
+
+    private func assign(partitionCount count: Int) {
+        guard count > partitionCount else { return }
+        partitionCount = count
+        consumer.assign((0..<count).map { (TopicPartition(topic.name, Int32($0)), .current) })
     }
 
     private func receiveRecords() {

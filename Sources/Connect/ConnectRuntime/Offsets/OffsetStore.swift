@@ -50,7 +50,7 @@ final class OffsetStore: Sendable {
     /// The name of the topic, or nil for a file.
     var topic: Identifier? { if case .topic(let name, _) = backing { name } else { nil } }
 
-    /// Creates the topic if necessary, and reads it.
+    /// Creates the topic if necessary, and starts to read it.
     func open(within timeout: Duration, _ interruption: Interruption?, log: Log)
         throws(ConnectError)
     {

@@ -177,8 +177,15 @@ extension JSONValue {
         guard let settings else {
             throw RequestError(400, "A configuration must be a JSON object of strings.")
         }
+        guard settings.count <= Self.settingsMax else {
+            throw RequestError(
+                400, "A configuration may have at most \(Self.settingsMax) settings.")
+        }
         return settings
     }
+
+    /// The maximum number of settings of a connector, which bounds the cost of validation.
+    private static let settingsMax = 5_000
 }
 
 extension HTTPResponse {

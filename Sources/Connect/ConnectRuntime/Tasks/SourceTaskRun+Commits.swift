@@ -139,6 +139,7 @@ extension SourceTaskRun {
     {
         func keepWaiting() throws(ConnectError) {
             if control.isAbandoned { throw .interrupted }
+            warnIfStalled()
             try keepAlive(task)
         }
         while try !producer.waitUntilAcknowledged(for: Self.keepAliveInterval) { try keepWaiting() }

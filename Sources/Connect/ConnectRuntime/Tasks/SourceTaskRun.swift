@@ -85,6 +85,7 @@ final class SourceTaskRun {
         var failures = 0
         while !control.interruption.isRequested {
             let isPaused = control.confirmPauseState()
+            warnIfStalled()
             try commitIfDue(task, isPaused: isPaused)
             guard try producer.waitForCapacity(for: Self.keepAliveInterval), !isPaused else {
                 try keepAlive(task)
@@ -116,6 +117,16 @@ final class SourceTaskRun {
 
     private func pause(for delay: Duration) {
         _ = Promise<Bool>().wait(for: delay, control.interruption)
+    }
+
+    /// The producer retries without a limit, so this warning is the only sign of a missing topic.
+    func warnIfStalled() {
+        let time = producer.stallTime
+        guard time > .seconds(30) else { return }
+        let cause = ConnectError(
+            .retriable, "Kafka has acknowledged no record for \(time.components.seconds) s.",
+            remedy: "Check that the brokers are available and that the task's topics exist.")
+        services.warn("produceStalled", cause)
     }
 
     func keepAlive(_ task: any SourceTask) throws(ConnectError) {

@@ -26,6 +26,8 @@ final class TaskProducer: Sendable {
         var backlog = 0
         var failure: ClientError?
         var receipts: [Receipt] = []
+        /// The time of the last acknowledgement, or of the submission that ended an idle period.
+        var lastProgress = Instant.zero
     }
 
     private let state = ConditionMonitor(State())
@@ -41,9 +43,15 @@ final class TaskProducer: Sendable {
     /// The token of the next submitted record. Tokens count up by one.
     var nextToken: UInt64 { state.withLock { $0.batches.nextToken } }
 
+    /// How long Kafka has acknowledged none of the submitted records.
+    var stallTime: Duration {
+        state.withLock { $0.batches.isEmpty ? .zero : SystemClock.monotonic() - $0.lastProgress }
+    }
+
     /// Sends records. `offsets` become committable once Kafka has these and all earlier records.
     func submit(_ records: [ProducerRecord], offsets: [SourcePartition: SourceOffset] = [:]) {
         state.withLock { state in
+            if state.batches.isEmpty { state.lastProgress = SystemClock.monotonic() }
             state.batches.submit(recordCount: records.count, offsets: offsets)
             if !records.isEmpty { state.backlog += 1 }
         }
@@ -137,6 +145,7 @@ private final class Appender {
         case .written(let base, _):
             state.changeAndWakeAll { state in
                 state.batches.acknowledge(report.tokens)
+                state.lastProgress = driver.runtime.loop.now
                 guard state.options.keepsReceipts else { return }
                 for (index, token) in report.tokens.enumerated() {
                     let position = RecordPosition(

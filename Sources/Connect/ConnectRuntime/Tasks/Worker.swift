@@ -128,8 +128,10 @@ extension InternalTopic {
     }
 
     static func offsets(named name: Identifier, _ config: Config) -> InternalTopic {
-        InternalTopic(
+        var topic = InternalTopic(
             name, prefix: "offset.storage.", partitions: config[WorkerSetting.offsetPartitions],
             replicas: config[WorkerSetting.offsetReplicas], config)
+        topic.isReadLazily = true
+        return topic
     }
 }
