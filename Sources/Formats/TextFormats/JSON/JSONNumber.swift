@@ -13,7 +13,10 @@ public struct JSONNumber: Hashable, Sendable {
 
     /// Creates a number of any size and precision. Returns nil if `text` is not a JSON number.
     public init?(text: String) {
-        guard DecimalComponents(text) != nil else { return nil }
+        let isPositiveInteger =
+            text.utf8.first.map { $0 != UInt8(ascii: "0") } == true
+            && text.utf8.allSatisfy { $0 &- UInt8(ascii: "0") < 10 }
+        guard isPositiveInteger || DecimalComponents(text) != nil else { return nil }
         self.text = text
     }
 

@@ -50,7 +50,9 @@ struct JSONParser {
     }
 
     private mutating func number() throws(ParseError) -> JSONValue {
-        let token = bytes[index...].prefix { "0123456789+-.eE".utf8.contains($0) }
+        let token = bytes[index...].prefix {
+            $0 &- UInt8(ascii: "0") < 10 || ($0 != UInt8(ascii: ",") && "+-.eE".utf8.contains($0))
+        }
         guard let number = JSONNumber(text: String(decoding: token, as: UTF8.self)) else {
             throw error(token.isEmpty ? "expected a value" : "invalid number")
         }
@@ -88,13 +90,19 @@ struct JSONParser {
 
     private mutating func string() throws(ParseError) -> String {
         try expect("\"")
-        var contents: [UInt8] = []
+        // Most strings have no escape, and are decoded without an intermediate copy.
+        let start = index
+        while let character = next, character >= " ", character != "\"", character != "\\" {
+            index += 1
+        }
+        let plain = bytes[start..<index]
+        var contents = next == "\"" ? [] : Array(plain)
         while let character = next {
             guard character >= " " else { throw error("unescaped control character") }
             index += 1
             switch character {
             case "\"":
-                let text = String(decoding: contents, as: UTF8.self)
+                let text = String(decoding: contents.isEmpty ? plain : contents[...], as: UTF8.self)
                 guard budget.charge(text) else { throw error("too many combining marks") }
                 return text
             case "\\": contents += try escape().utf8
@@ -156,7 +164,9 @@ struct JSONParser {
     private var next: Unicode.Scalar? { index < bytes.count ? Unicode.Scalar(bytes[index]) : nil }
 
     private mutating func skipWhitespace() {
-        while let character = next, " \t\n\r".unicodeScalars.contains(character) { index += 1 }
+        while let character = next, character <= " ", " \t\n\r".unicodeScalars.contains(character) {
+            index += 1
+        }
     }
 
     private mutating func take(_ character: Unicode.Scalar) -> Bool {
