@@ -40,14 +40,15 @@ ACTIONLINT := $(BUILD)/actionlint/bin/actionlint
 
 .PHONY: deps packages python java build debug-build test test-extended test-all unit seeds tested-binary integration \
 	conformance processes simulate simulate-soak simulate-mutants fuzz lint format bench failover-bench counts cluster \
-	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help
+	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help \
+	seaweedfs
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
 
 cluster install dist docker-image: PACKAGES = $(LIBRARIES)
 
-deps: packages python java ## install the build and test dependencies (Debian, Ubuntu)
+deps: packages python java seaweedfs ## install the build and test dependencies (Debian, Ubuntu)
 
 packages:
 	@missing=(); for package in $(PACKAGES); do \
@@ -79,6 +80,16 @@ java: .venv/java/.installed
 	@cd $(@D)/wheel && jar xf *.whl $(JARS:%=deephaven_server/jars/%.jar) && mv deephaven_server/jars/*.jar ..
 	@rm -r $(@D)/wheel
 	@touch $@
+
+# Debian does not package an S3 server. Without one, the tests of the S3 sink are skipped.
+seaweedfs:
+	@if command -v weed >/dev/null || [ -x .build/seaweedfs/bin/weed ]; then :; \
+	elif command -v micromamba >/dev/null; then \
+	  micromamba create --quiet --yes --prefix $(abspath .build)/seaweedfs --override-channels -c conda-forge \
+	    seaweedfs=4.18; \
+	else \
+	  echo "The tests of the S3 sink will be skipped. They need SeaweedFS's weed on the PATH, or micromamba." >&2; \
+	fi
 
 # Debian does not package actionlint. Version 1.7.7 is the last one that Debian 12's Go can compile.
 $(ACTIONLINT): | packages

@@ -1,0 +1,114 @@
+"""A real S3 server (SeaweedFS), and a programmable HTTP endpoint that can also inject faults in front of it."""
+
+import http.client
+import http.server
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+import threading
+import urllib.parse
+
+from databases import eventually
+
+INSTALLED = os.path.join(os.path.dirname(__file__), "..", "..", ".build", "seaweedfs", "bin")
+WEED = shutil.which("weed") or shutil.which("weed", path=INSTALLED)
+ACCESS_KEY, SECRET_KEY, BUCKET = "martlet", "s3cret/+key", "archive"
+
+
+def exchange(port, method, path, body=None, headers=None):
+    """Performs a request on loopback, and returns the status, the headers and the body."""
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=120)
+    try:
+        connection.request(method, path, body, headers or {})
+        response = connection.getresponse()
+        return response.status, dict(response.getheaders()), response.read()
+    finally:
+        connection.close()
+
+
+class SeaweedFS:
+    """An S3 server that verifies signatures. Tests read its objects through its file API, which needs none."""
+
+    def __init__(self, port):
+        self.port, self.filer_port = port, port + 2
+        self.directory = tempfile.mkdtemp(prefix="martlet-s3-")
+        identity = {"name": "test", "credentials": [{"accessKey": ACCESS_KEY, "secretKey": SECRET_KEY}],
+                    "actions": ["Read", "Write", "List"]}
+        with open(os.path.join(self.directory, "s3.json"), "w") as file:
+            json.dump({"identities": [identity]}, file)
+        ports = [f"-{name}.port{suffix}={port + 2 * index + bool(suffix)}"
+                 for index, name in enumerate(["s3", "filer", "master", "volume"]) for suffix in ("", ".grpc")]
+        with open(os.path.join(self.directory, "log"), "w") as log:
+            self.process = subprocess.Popen(
+                [WEED, "server", "-s3", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-s3.config=s3.json",
+                 "-s3.port.iceberg=0", "-master.volumeSizeLimitMB=64", "-volume.max=50", "-volume.minFreeSpace=0",
+                 "-master.telemetry=false", "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock", *ports],
+                cwd=self.directory, stdout=log, stderr=log)
+
+    def wait_until_ready(self):
+        def is_ready():
+            assert self.process.poll() is None, open(os.path.join(self.directory, "log")).read()[-3000:]
+            try:
+                return (exchange(self.filer_port, "PUT", f"/buckets/{BUCKET}/ready", b"x")[0] == 201
+                        and exchange(self.port, "GET", "/")[0] < 500)
+            except OSError:
+                return False
+        eventually(is_ready, "SeaweedFS to start", timeout=300)
+
+    def stop(self):
+        self.process.kill()
+        self.process.wait()
+        shutil.rmtree(self.directory, ignore_errors=True)
+
+    def get(self, key, query=""):
+        path = urllib.parse.quote(f"/buckets/{BUCKET}/{key}") + query
+        status, _, body = exchange(self.filer_port, "GET", path, headers={"Accept": "application/json"})
+        return body if status == 200 else None
+
+    def keys(self, directory):
+        found = []
+        for entry in json.loads(self.get(directory + "/", "?limit=100000") or "{}").get("Entries") or []:
+            key = entry["FullPath"].removeprefix(f"/buckets/{BUCKET}/")
+            found += self.keys(key) if entry["Mode"] >> 31 else [key]
+        return sorted(found)
+
+    def objects(self, directory):
+        """Returns the contents of the objects below a directory, by their names relative to it."""
+        return {key.removeprefix(directory + "/"): self.get(key) for key in self.keys(directory)}
+
+
+class Endpoint:
+    """An HTTP server that records requests. `respond(request)` returns a status, headers and a body, or None to close
+    the connection."""
+
+    def __init__(self, respond):
+        self.respond, self.requests = respond, []
+        endpoint = self
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def handle_request(self):
+                self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                endpoint.requests.append(self)
+                if response := endpoint.respond(self):
+                    status, headers, body = response
+                    self.send_response(status)
+                    for name in {"ETag", "Etag", "Retry-After"} & headers.keys():
+                        self.send_header(name, headers[name])
+                    self.send_header("Content-Length", str(len(body)))
+                    self.end_headers()
+                    self.wfile.write(body)
+
+            do_GET = do_PUT = do_POST = do_DELETE = handle_request
+
+            def log_message(self, *_):
+                pass
+
+        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.url = f"http://127.0.0.1:{self.server.server_port}"
+        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+
+    def stop(self):
+        self.server.shutdown()
+        self.server.server_close()

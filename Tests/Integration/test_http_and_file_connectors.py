@@ -1,0 +1,135 @@
+"""Tests the HTTP sink and the file source and sink in a standalone worker."""
+
+import json
+import os
+import threading
+
+from databases import eventually
+from sink_test_case import DEAD_LETTERS, PLAIN_JSON, STRINGS, SinkTestCase, dotted
+
+OK = (200, {}, b"")
+
+
+class HTTPSink(SinkTestCase):
+    def config(self, name, url, **settings):
+        return {"connector.class": "io.confluent.connect.http.HttpSinkConnector", "topics": name, **STRINGS,
+                "http.api.url": url, "retry.backoff.ms": "20", **dotted(settings)}
+
+    def sink(self, name, url, **settings):
+        self.create(name, self.config(name, url, **settings))
+
+    def test_batches_arrive_in_order_and_a_retry_repeats_only_the_failed_request(self):
+        script = [OK, (503, {}, b""), (429, {"Retry-After": "1"}, b""), OK, (500, {}, b"")]
+        endpoint = self.endpoint(lambda _: script.pop(0) if script else OK)
+        self.produce("batches", [{"n": number} for number in range(5)])
+        self.sink("batches", endpoint.url, batch_max_size=2, request_body_format="json", max_retries=2, **PLAIN_JSON)
+        self.wait_for_commit("batches", 5)
+        batches = [[row["n"] for row in json.loads(request.body)] for request in endpoint.requests]
+        self.assertEqual(batches, [[0, 1], [2, 3], [2, 3], [2, 3], [4], [4]])
+        self.assertEqual(endpoint.requests[0].headers["Content-Type"], "application/json")
+
+    def test_requests_have_the_configured_url_headers_and_framing(self):
+        endpoint = self.endpoint(lambda _: OK)
+        self.produce("framing", ["a", "b", None], key="x/y z")
+        self.sink("framing", endpoint.url + "/${topic}/${key}", request_method="put", headers="X-A: 1:2|X-B:3",
+                  auth_type="BASIC", connection_user="u", connection_password="p", batch_max_size=9, batch_prefix="<",
+                  batch_separator=";", batch_suffix=">", behavior_on_null_values="delete")
+        self.wait_for_commit("framing", 3)
+        self.assertEqual([(request.command, request.path, request.body) for request in endpoint.requests],
+                         [("PUT", "/framing/x%2Fy%20z", b"<a;b>"), ("DELETE", "/framing/x%2Fy%20z", b"")])
+        headers = endpoint.requests[0].headers
+        self.assertEqual([headers[name] for name in ("X-A", "X-B", "Authorization")], ["1:2", "3", "Basic dTpw"])
+
+    def test_rejected_records_fail_the_task_or_become_dead_letters_or_are_logged(self):
+        url = self.endpoint(lambda request: (422, {}, b"") if request.body == b"bad" else OK).url
+        self.produce("rejected", ["good", "bad", "good"])
+        self.sink("strict", url, topics="rejected")
+        self.sink("logging", url, topics="rejected", behavior_on_error="log")
+        self.sink("tolerant", url, topics="rejected", errors_deadletterqueue_topic_name="dead", **DEAD_LETTERS)
+        self.assertIn("HTTP 422 for offset 1", self.failure("strict"))
+        self.wait_for_commit("logging", 3)
+        self.wait_for_commit("tolerant", 3)
+        self.assertEqual([record.value() for record in self.reader.read("dead")], [b"bad"])
+        self.assertIn("recordsSkipped", self.worker.log())
+
+    def test_an_unavailable_endpoint_and_wrong_credentials_fail_the_task_despite_a_dead_letter_topic(self):
+        self.produce("unavailable", ["a"])
+        for name, response, text in (("closed", None, "2 retries"), ("denied", (401, {}, b""), "credentials")):
+            self.sink(name, self.endpoint(lambda _, response=response: response).url + "/?token=hush", max_retries=2,
+                      topics="unavailable", errors_deadletterqueue_topic_name="unused", **DEAD_LETTERS)
+            self.assertIn(text, self.failure(name))
+            self.assertEqual(self.worker.offset(name).get("kafka_offset", 0), 0)
+        self.assertNotIn("hush", self.worker.log())
+
+    def test_the_worker_stops_while_a_request_hangs(self):
+        release = threading.Event()
+        endpoint = self.endpoint(lambda _: release.wait() and None)
+        self.addCleanup(release.set)
+        self.produce("hanging", ["a"])
+        self.sink("hanging", endpoint.url, http_request_timeout_ms=3_600_000)
+        eventually(lambda: endpoint.requests, "the request")
+        self.assertEqual(self.worker.terminate(), 0)
+        self.worker.start()
+
+    def test_malformed_settings_are_rejected(self):
+        self.assert_rejected(self.config("t", "file:///etc/passwd"), "http.api.url")
+        self.assert_rejected(self.config("t", "http://host", headers="no colon"), "name:value")
+        self.assert_rejected(self.config("t", "http://host", retry_on_status_codes="5xx"), "status code")
+
+
+class FileConnectors(SinkTestCase):
+    def setUp(self):
+        self.files = os.path.join(self.directory, "files")
+        os.makedirs(self.files, exist_ok=True)
+
+    def source(self, name, path=None):
+        return {"connector.class": "FileStreamSource", "file": path or f"{self.files}/{name}", "topic": name, **STRINGS}
+
+    def append(self, name, data):
+        with open(f"{self.files}/{name}", "ab") as file:
+            file.write(data)
+
+    def wait_for_position(self, name, position):
+        self.worker.wait(name, lambda: self.worker.offset(name).get("position") == position, f"position {position}")
+
+    def test_lines_travel_from_file_to_file_and_a_restart_continues_at_the_stored_position(self):
+        self.create("lines", self.source("lines"))
+        long_line = b"x" * 600_000
+        self.append("lines", "é\n\ncrlf\r\n".encode() + long_line + b"\rpartial\r")
+        self.wait_for_position("lines", 600_011)
+        self.restart_worker()
+        self.create("lines", self.source("lines"))
+        self.append("lines", b"\nlast\n")
+        self.append("copy", b"existing\n")
+        self.create("copy", {"connector.class": "FileStreamSink", "file": f"{self.files}/copy", "topics": "lines",
+                             **STRINGS})
+        self.wait_for_commit("copy", 6)
+        with open(f"{self.files}/copy", "rb") as file:
+            self.assertEqual(file.read().split(b"\n"),
+                             [b"existing", "é".encode(), b"", b"crlf", long_line, b"partial", b"last", b""])
+
+    def test_a_truncated_file_and_an_endless_line_fail_the_task(self):
+        self.append("truncated", b"one\n")
+        self.create("truncated", self.source("truncated"))
+        self.wait_for_position("truncated", 4)
+        os.truncate(f"{self.files}/truncated", 1)
+        self.assertIn("reset its offsets", self.failure("truncated"))
+        self.append("endless", b"x" * (17 << 20))
+        self.create("endless", self.source("endless"))
+        self.assertIn("exceeds", self.failure("endless"))
+
+    def test_paths_outside_the_allowed_directories_are_rejected(self):
+        os.makedirs(self.files + "-sibling")
+        os.symlink(self.worker.config, f"{self.files}/link")
+        os.symlink(f"{self.directory}/missing", f"{self.files}/dangling")
+        os.mkfifo(f"{self.files}/pipe")
+        names = ["/../offsets", "-sibling/a", "/link", "/dangling", "/pipe", "/", "/a\0b"]
+        for path in ["/etc/passwd", *(self.files + name for name in names)]:
+            self.assert_rejected(self.source("t", path), "file.connector.directories")
+            self.assert_rejected({"connector.class": "FileStreamSink", "file": path, "topics": "t"},
+                                 "file.connector.directories")
+
+    def test_a_link_that_appears_after_validation_is_not_followed(self):
+        self.create("late", self.source("late"))
+        os.symlink(self.worker.config, f"{self.files}/late")
+        self.assertIn("file.connector.directories", self.failure("late"))

@@ -1,0 +1,219 @@
+"""Tests the S3 sink against SeaweedFS, through a proxy that injects faults."""
+
+import json
+import random
+import threading
+import unittest
+import zlib
+
+from databases import eventually
+from object_store import ACCESS_KEY, BUCKET, SECRET_KEY, WEED, SeaweedFS, exchange
+from sink_test_case import DEAD_LETTERS, PLAIN_JSON, SinkTestCase, dotted
+from standalone_worker import MARTLET
+
+PARTITIONERS = "io.confluent.connect.storage.partitioner."
+BYTES = {"format_class": "io.confluent.connect.s3.format.bytearray.ByteArrayFormat",
+         "value_converter": "ByteArrayConverter"}
+
+
+def rows(numbers):
+    return [{"id": number, "kind": f"k{number % 3}"} for number in numbers]
+
+
+@unittest.skipUnless(WEED, "SeaweedFS is not installed. Run `make deps`, or put `weed` on the PATH")
+class S3Sink(SinkTestCase):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.store = cls.start_database(SeaweedFS)
+        cls.store.wait_until_ready()
+
+    def setUp(self):
+        self.proxy = self.endpoint(self.forward)
+
+    def forward(self, request):
+        return exchange(self.store.port, request.command, request.path, request.body, dict(request.headers))
+
+    def config(self, name, **settings):
+        return {"connector.class": "io.confluent.connect.s3.S3SinkConnector", "topics": name, **PLAIN_JSON,
+                "store.url": self.proxy.url, "s3.bucket.name": BUCKET, "aws.access.key.id": ACCESS_KEY,
+                "aws.secret.access.key": SECRET_KEY, "flush.size": "3", "s3.retry.backoff.ms": "20",
+                "format.class": "io.confluent.connect.s3.format.json.JsonFormat", **dotted(settings)}
+
+    def sink(self, name, **settings):
+        self.create(name, self.config(name, **settings))
+
+    def ids(self, name):
+        objects = self.store.objects(f"topics/{name}")
+        return {key: [json.loads(line)["id"] for line in body.splitlines()] for key, body in objects.items()}
+
+    def test_objects_have_confluents_names_and_only_complete_batches_are_committed(self):
+        self.produce("names", rows(range(7)))
+        self.sink("names", transforms="t", transforms_t_type="RegexRouter", transforms_t_regex=".*",
+                  transforms_t_replacement="other")
+        self.wait_for_commit("names", 6)
+        self.assertEqual(self.ids("names"), {"partition=0/names+0+0000000000.json": [0, 1, 2],
+                                             "partition=0/names+0+0000000003.json": [3, 4, 5]})
+        self.assertEqual(self.store.keys("topics/_rotations/names"), [])
+
+    def test_a_schema_change_starts_a_new_object(self):
+        def record(kind, number):
+            return {"schema": {"type": "struct", "fields": [{"field": "id", "type": kind}]}, "payload": {"id": number}}
+        self.produce("schemas", [record("int32", 0), *(record("int64", number) for number in (1, 2, 3))])
+        self.sink("schemas", value_converter_schemas_enable="true")
+        self.wait_for_commit("schemas", 4)
+        self.assertEqual(list(self.ids("schemas").values()), [[0], [1, 2, 3]])
+
+    def test_the_field_partitioner_signs_unusual_names_and_reports_records_without_the_field(self):
+        self.produce("fields", [{"id": 0, "kind": "a b+é"}, {"id": 1}, {"id": 2, "kind": 7}, None,
+                                {"id": 4, "kind": "x/../y"}, {"id": 5, "kind": "a b+é"}])
+        self.sink("fields", partitioner_class=PARTITIONERS + "FieldPartitioner", partition_field_name="kind",
+                  errors_deadletterqueue_topic_name="fields-dead", **DEAD_LETTERS)
+        self.wait_for_commit("fields", 6)
+        self.assertEqual(self.ids("fields"), {"kind=a b+é/fields+0+0000000000.json": [0, 5],
+                                              "kind=7/fields+0+0000000002.json": [2]})
+        self.assertEqual(len(self.reader.read("fields-dead")), 3)
+
+    def test_time_partitioners_use_the_local_time_of_the_record(self):
+        # Summer time began in Paris at 2024-03-31T01:00:00Z.
+        times = ["2024-03-31T00:59:59.9Z", "2024-03-31T03:00:00+02:00", 1711847100000, "2024-04-01"]
+        self.produce("times", [{"id": index, "at": {"t": time}} for index, time in enumerate(times)],
+                     timestamps=[1711839599000, 1711839600000, 1711839601000, 1711839602000])
+        self.sink("times", partitioner_class=PARTITIONERS + "HourlyPartitioner", timezone="Europe/Paris", flush_size=9,
+                  timestamp_extractor="RecordField", timestamp_field="at.t", rotate_interval_ms=3_600_000)
+        self.sink("days", topics="times", topics_dir="topics/days", timezone="Europe/Paris", flush_size=4,
+                  partitioner_class=PARTITIONERS + "TimeBasedPartitioner", timestamp_extractor="Record",
+                  path_format="'d'=YYYY-MM-dd", partition_duration_ms=86_400_000)
+        self.wait_for_commit("times", 3)
+        self.wait_for_commit("days", 4)
+        self.assertEqual(self.ids("times"), {"year=2024/month=03/day=31/hour=01/times+0+0000000000.json": [0],
+                                             "year=2024/month=03/day=31/hour=03/times+0+0000000001.json": [1, 2]})
+        self.assertEqual(self.ids("days/times"), {"d=2024-03-30/times+0+0000000000.json": [0],
+                                                  "d=2024-03-31/times+0+0000000001.json": [1, 2, 3]})
+
+    def test_a_multipart_gzip_object_is_complete_although_every_request_fails_once(self):
+        seen = set()
+
+        def fail_once(request):
+            if request.command == "GET" or (request.command, request.path) in seen:
+                return self.forward(request)
+            seen.add((request.command, request.path))
+            if "partNumber=1" in request.path:
+                self.forward(request)
+                return None
+            is_completion = request.command == "POST" and "uploadId" in request.path
+            return 200 if is_completion else 503, {}, b"<Error><Code>SlowDown</Code></Error>"
+        self.proxy.respond = fail_once
+        values = [random.Random(seed).randbytes(400_000) for seed in range(30)]
+        self.produce("large", values)
+        self.sink("large", flush_size=30, s3_part_size=5 << 20, s3_compression_type="gzip",
+                  format_bytearray_separator="\\r\\n", **BYTES)
+        self.wait_for_commit("large", 30)
+        member = zlib.decompressobj(wbits=31)
+        contents = member.decompress(self.store.get("topics/large/partition=0/large+0+0000000000.bin.gz"))
+        self.assertTrue(contents == b"".join(value + b"\r\n" for value in values) and member.eof)
+        self.assertEqual(member.unused_data, b"")
+        self.assertEqual(sum("partNumber" in path for _, path in seen), 3)
+
+    def test_deleting_the_connector_aborts_its_multipart_uploads(self):
+        self.produce("aborted", [bytes(500_000)] * 13)
+        self.sink("aborted", flush_size=99, s3_buffer_bytes_max=5 << 20, **BYTES)
+        self.worker.wait("aborted", lambda: self.store.keys(".uploads"), "a part that the memory limit has forced")
+        self.worker.delete("aborted")
+        eventually(lambda: not self.store.keys(".uploads"), "the upload to be aborted")
+
+    def test_the_memory_limit_completes_objects_early_or_fails_the_task(self):
+        self.produce("memory", [{"id": number, "kind": number} for number in range(40)])
+        settings = dict(topics="memory", partitioner_class="FieldPartitioner", partition_field_name="kind",
+                        s3_compression_type="gzip", s3_buffer_bytes_max=5 << 20, flush_size=99)
+        self.sink("memory-fails", **settings)
+        self.assertIn("s3.buffer.bytes.max", self.failure("memory-fails"))
+        self.sink("memory", rotate_schedule_interval_ms=86_400_000, **settings)
+        self.worker.wait("memory", lambda: self.worker.offset("memory").get("kafka_offset", 0) >= 20, "a commit")
+
+    def test_a_replay_repeats_the_batches_and_directories_that_the_clock_selected(self):
+        self.sink("replay", flush_size=99, rotate_schedule_interval_ms=300, partitioner_class="TimeBasedPartitioner",
+                  path_format="HHmmss", partition_duration_ms=1000)
+        for end in (2, 4, 6):
+            self.produce("replay", rows(range(end - 2, end)))
+            self.wait_for_commit("replay", end)
+        before, request_count = self.ids("replay"), len(self.proxy.requests)
+        self.set_offsets("replay")
+        self.wait_for_commit("replay", 6)
+        self.assertEqual(self.ids("replay"), before)
+        self.assertEqual(sum(request.command == "PUT" for request in self.proxy.requests[request_count:]), len(before))
+
+    def test_every_record_is_stored_once_although_the_worker_is_killed_between_uploads(self):
+        countdown, killed = [0], threading.Event()
+
+        def kill_after_upload(request):
+            response = self.forward(request)
+            countdown[0] -= request.command == "PUT"
+            if countdown[0] != 0 or request.command != "PUT":
+                return response
+            self.worker.kill()
+            killed.set()
+            return None
+        self.proxy.respond = kill_after_upload
+        config = self.config("crashes", flush_size=40, rotate_schedule_interval_ms=200,
+                             partitioner_class="FieldPartitioner", partition_field_name="kind")
+        self.create("crashes", config)
+        total = 0
+        for uploads in (6, 1, 7):
+            countdown[0] = uploads
+            killed.clear()
+            while not killed.wait(0.1):
+                self.produce("crashes", rows(range(total, total := total + 7)))
+                self.assertLess(total, 20_000)
+            self.worker.start()
+            self.worker.create("crashes", config)
+        self.wait_for_commit("crashes", total)
+        self.assertEqual(sorted(sum(self.ids("crashes").values(), [])), list(range(total)))
+
+    def test_failures_name_the_cause_and_the_remedy_but_no_secret(self):
+        self.produce("failing", [None])
+        self.sink("tombstone", topics="failing")
+        self.sink("secret", topics="failing", aws_secret_access_key="wrong-secret")
+        self.sink("bucket", topics="failing", s3_bucket_name="missing")
+        self.sink("ignoring", topics="failing", behavior_on_null_values="ignore")
+        self.assertIn("behavior.on.null.values", self.failure("tombstone"))
+        self.assertRegex(self.failure("secret"), "SignatureDoesNotMatch.*aws.secret.access.key")
+        self.assertRegex(self.failure("bucket"), "NoSuchBucket.*Create the bucket")
+        self.wait_for_commit("ignoring", 1)
+        self.assertNotIn("wrong-secret", self.worker.log())
+
+    def test_unsupported_and_incomplete_settings_are_rejected(self):
+        for settings, text in (({"format_class": "io.confluent.connect.s3.format.avro.AvroFormat"}, "JsonFormat"),
+                               ({"s3_sse_customer_key": "k"}, "not supported"), ({"timezone": "Mars"}, "time zone"),
+                               ({"partitioner_class": "FieldPartitioner"}, "partition.field.name")):
+            self.assert_rejected(self.config("t", **settings), text)
+
+    def test_the_workers_credentials_come_from_each_source_of_the_default_chain(self):
+        role = json.dumps({"AccessKeyId": ACCESS_KEY, "SecretAccessKey": SECRET_KEY}).encode()
+        identity = f"<R><AccessKeyId>{ACCESS_KEY}</AccessKeyId><SecretAccessKey>{SECRET_KEY}</SecretAccessKey></R>"
+
+        def issue(request):
+            roles = "/latest/meta-data/iam/security-credentials/"
+            proof = request.headers["X-aws-ec2-metadata-token"] or request.headers["Authorization"]
+            bodies = {("/latest/api/token", None): b"session", (roles, "session"): b"r", (roles + "r", "session"): role,
+                      ("/container", "t+1"): role}
+            body = identity.encode() if b"WebIdentityToken=t%2B1" in request.body else bodies.get((request.path, proof))
+            return (200, {}, body) if body else (403, {}, b"")
+        url, token, profiles = self.endpoint(issue).url, f"{self.directory}/token", f"{self.directory}/profiles"
+        with open(token, "w") as first, open(profiles, "w") as second:
+            first.write("t+1\n")
+            second.write(f"[default]\naws_access_key_id=x\n[p]\naws_access_key_id = {ACCESS_KEY}\n"
+                         f"aws_secret_access_key = {SECRET_KEY}\n")
+        self.produce("roles", rows(range(3)))
+        self.addCleanup(setattr, self.worker, "command", MARTLET)
+        for index, environment in enumerate((
+                {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY},
+                {"AWS_WEB_IDENTITY_TOKEN_FILE": token, "AWS_ROLE_ARN": "arn", "AWS_ENDPOINT_URL_STS": url},
+                {"AWS_SHARED_CREDENTIALS_FILE": profiles, "AWS_PROFILE": "p"},
+                {"AWS_CONTAINER_CREDENTIALS_FULL_URI": url + "/container",
+                 "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": token},
+                {"AWS_EC2_METADATA_SERVICE_ENDPOINT": url})):
+            self.worker.command = ["env", "-i", *(f"{name}={value}" for name, value in environment.items()), *MARTLET]
+            self.restart_worker()
+            self.sink(f"roles-{index}", topics="roles", aws_access_key_id="")
+            self.wait_for_commit(f"roles-{index}", 3)
