@@ -56,6 +56,18 @@ class S3Sink(SinkTestCase):
                                              "partition=0/names+0+0000000003.json": [3, 4, 5]})
         self.assertEqual(self.store.keys("topics/_rotations/names"), [])
 
+    def test_no_offset_inside_a_batch_is_committed_while_an_upload_is_retried(self):
+        self.proxy.respond = lambda request: (503, {}, b"") if "03.json" in request.path else self.forward(request)
+        self.produce("inside", rows(range(2)))
+        self.sink("inside", s3_part_retries=99)
+        self.wait_for_commit("inside", 0)
+        self.produce("inside", rows(range(2, 6)))
+        eventually(lambda: sum("03.json" in request.path for request in self.proxy.requests) > 7, "eight attempts")
+        self.assertIn(self.worker.offset("inside")["kafka_offset"], (0, 3))
+        self.proxy.respond = self.forward
+        self.wait_for_commit("inside", 6)
+        self.assertEqual(list(self.ids("inside").values()), [[0, 1, 2], [3, 4, 5]])
+
     def test_a_schema_change_starts_a_new_object(self):
         def record(kind, number):
             return {"schema": {"type": "struct", "fields": [{"field": "id", "type": kind}]}, "payload": {"id": number}}

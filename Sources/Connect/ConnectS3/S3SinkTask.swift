@@ -46,10 +46,13 @@ final class S3SinkTask: SinkTask {
     }
 
     func preCommit(_ current: [SinkPartition: Int64]) -> [SinkPartition: Int64] {
-        Dictionary(
-            uniqueKeysWithValues: current.map {
-                ($0, min($1, writers[$0]?.firstUnwrittenOffset ?? $1))
-            })
+        var safe = current
+        for (partition, position) in current {
+            if let writer = writers[partition] {
+                safe[partition] = writer.committableOffset(upTo: position)
+            }
+        }
+        return safe
     }
 
     func close(_ partitions: [SinkPartition]) {

@@ -39,6 +39,8 @@ final class PartitionWriter {
     private let policy: RotationPolicy
     private var journal: RotationJournal?
     private var batch: Batch?
+    /// The offset at which the open batch starts, or after which the last batch has ended.
+    private var boundary: Int64 = 0
     /// The approximate memory use of the batch, in bytes.
     private(set) var memorySize = 0
 
@@ -55,8 +57,12 @@ final class PartitionWriter {
             key: layout.journalKey(of: partition, connector: context.connectorName), client: client)
     }
 
-    /// The offset of the first record that is not in a complete batch, or nil if there is no such record.
-    var firstUnwrittenOffset: Int64? { batch?.first.source.offset }
+    /// Returns the offset to commit, given the worker's position. It is never inside a batch.
+    ///
+    /// Returns nil while the position is before the boundary, which happens when a `put` fails after passing it.
+    func committableOffset(upTo position: Int64) -> Int64? {
+        position < boundary ? nil : batch == nil ? position : boundary
+    }
 
     /// Whether the batch may end now without causing duplicates after a crash.
     var canRotateEarly: Bool { journal != nil && batch != nil && batch?.journaledEnd == nil }
@@ -112,7 +118,7 @@ final class PartitionWriter {
         context.log.info(
             "batchWritten",
             ["partition": partition, "firstOffset": first.offset, "records": batch.recordCount])
-        (self.batch, memorySize) = (nil, 0)
+        (self.batch, memorySize, boundary) = (nil, 0, batch.lastOffset + 1)
         context.requestCommit()
     }
 
@@ -147,7 +153,7 @@ final class PartitionWriter {
         let started = Batch(
             first: first, deadline: policy.deadline(forBatchAt: now),
             journaledEnd: entry?.lastOffset)
-        batch = started
+        (batch, boundary) = (started, record.source.offset)
         return started
     }
 
