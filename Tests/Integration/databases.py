@@ -36,6 +36,15 @@ class Server:
         if self.owner:
             shutil.chown(path, **self.owner)
 
+    def make_certificate(self, name, directory):
+        """Creates NAME.key and a self-signed NAME.crt for 127.0.0.1, and returns the certificate's path."""
+        key, certificate = (os.path.join(directory, f"{name}.{kind}") for kind in ("key", "crt"))
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                        "-subj", "/CN=127.0.0.1", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key,
+                        "-out", certificate], check=True, capture_output=True)
+        self.give(key)
+        return certificate
+
     def launch(self, *command):
         with open(os.path.join(self.directory, "log"), "a") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, cwd=self.directory,
@@ -72,7 +81,7 @@ class PostgreSQL(Server):
         assert found[-1], "PostgreSQL is not installed. Run `make deps`"
         self.bin = os.path.dirname(found[-1])
         self.data = os.path.join(self.directory, "data")
-        # The unusual output formats show whether the connectors pin their own.
+        # The unusual time zone shows whether the connectors set their own.
         self.settings = {"wal_level": "logical", "fsync": "off", "listen_addresses": "127.0.0.1", "port": port,
                          "unix_socket_directories": self.directory, "shared_buffers": "16MB",
                          "max_replication_slots": 40, "max_wal_senders": 40, "TimeZone": "Asia/Kolkata",

@@ -138,7 +138,9 @@ class WorkerTestCase(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(1)
+        cls.cluster = Cluster(1, group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1,
+                              transaction_state_log_num_partitions=1, transaction_state_log_replication_factor=1,
+                              transaction_state_log_min_isr=1)
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start(timeout=120)
         cls.directory = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="martlet-connect-"))

@@ -1,7 +1,6 @@
 """Tests that change data capture from PostgreSQL loses nothing under concurrent writes, crashes and operator errors."""
 
 import json
-import os
 import random
 import signal
 import subprocess
@@ -9,6 +8,7 @@ import threading
 
 from databases import PostgreSQL, eventually
 from standalone_worker import WorkerTestCase
+from test_connect_distributed import distributed_worker
 
 ITEMS = "CREATE TABLE items (id int PRIMARY KEY, version int NOT NULL DEFAULT 0);"
 SIGNALS = "CREATE TABLE signals (id serial PRIMARY KEY, type text, data text);"
@@ -82,6 +82,9 @@ class CaptureTestCase(WorkerTestCase):
     def wait(self, condition, what):
         return self.worker.wait(self.name, condition, what)
 
+    def status(self):
+        return json.dumps(self.worker.request("GET", f"/connectors/{self.name}/status")[1])
+
     def slot(self, column):
         return self.sql(f"SELECT {column} FROM pg_replication_slots WHERE slot_name = '{self.name}'")[0][0]
 
@@ -144,8 +147,7 @@ class Snapshots(CaptureTestCase):
         self.start()
         self.wait(lambda: json.loads(self.worker.offset("resume").get("snapshot_requests", '[{"rows": 0}]'))[0]["rows"]
                   > 1000, "a part of the snapshot")
-        status = json.dumps(self.worker.request("GET", "/connectors/resume/status")[1])
-        self.assertIn("initial snapshot of public.items", status)
+        self.assertIn("initial snapshot of public.items", self.status())
         self.worker.kill()
         self.sql("DELETE FROM items WHERE id IN (1, 2500); UPDATE items SET version = 1 WHERE id IN (2, 2501);"
                  "UPDATE items SET version = 2 WHERE id = 2501; SELECT nextval('gate')")
@@ -188,6 +190,49 @@ class Snapshots(CaptureTestCase):
         self.wait(lambda: "snapshot_requests" not in self.worker.offset("pause"), "the end of the snapshot")
         self.assertEqual([event["after"]["id"] for event in self.events()], [99, *range(1, 11)])
 
+    def test_snapshot_waits_for_a_streamed_transaction_that_is_not_yet_visible(self):
+        self.prepare("invisible", setup=ITEMS + SIGNALS, rows=2, snapshot_mode="no_data",
+                     signal_data_collection="public.signals")
+        self.start_streaming()
+        # A commit that waits for an absent standby is in the WAL, but other transactions do not see it.
+        self.sql("ALTER SYSTEM SET synchronous_commit = local; ALTER SYSTEM SET synchronous_standby_names = absent;"
+                 "SELECT pg_reload_conf()")
+        self.addCleanup(self.sql, "ALTER SYSTEM RESET ALL; SELECT pg_reload_conf()")
+        waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+        self.sql("CHECKPOINT")  # The checkpointer activates the new standby names before it completes this.
+        update = threading.Thread(target=self.sql, args=["SET synchronous_commit = on; UPDATE items SET version = 1"])
+        update.start()
+        self.wait(lambda: self.sql(f"SELECT 1 {waiting}") and len(self.events()) == 2, "the update")
+        self.sql("""INSERT INTO signals (type, data)
+                    VALUES ('execute-snapshot', '{"data-collections": ["public.items"], "type": "blocking"}')""")
+        self.wait(lambda: "ROLLBACK" in str(self.sql("SELECT query FROM pg_stat_activity")), "a rejected snapshot")
+        self.sql(f"SELECT pg_cancel_backend(pid) {waiting}")
+        update.join()
+        self.wait(lambda: len(self.events()) == 4, "the snapshot")
+        self.assertEqual([(event["op"], event["after"]["version"]) for event in self.events()],
+                         [("u", 1), ("u", 1), ("r", 1), ("r", 1)])
+
+    def test_partitions_use_the_topic_of_their_root_in_snapshot_and_stream(self):
+        self.prepare("parted", rows=4, publish_via_partition_root="true", setup="""
+            CREATE TABLE items (id int PRIMARY KEY, version int DEFAULT 0,
+                twice int GENERATED ALWAYS AS (id * 2) STORED) PARTITION BY HASH (id);
+            CREATE TABLE even PARTITION OF items FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+            CREATE TABLE odd PARTITION OF items FOR VALUES WITH (MODULUS 2, REMAINDER 1);""")
+        self.start_streaming()
+        self.sql("UPDATE items SET version = 1")
+        self.assert_converges()
+        self.assertEqual(self.reader.topics("parted."), [self.topic])
+        self.assertEqual([list(event["after"]) for event in self.events()], [["id", "version"]] * 8)
+
+    def test_row_level_security_fails_the_snapshot_instead_of_hiding_rows(self):
+        self.prepare("secured", rows=1, database_user="limited", database_password="pw", setup=ITEMS + """
+            CREATE ROLE limited LOGIN REPLICATION PASSWORD 'pw'; GRANT SELECT ON items TO limited;
+            CREATE PUBLICATION dbz_publication FOR ALL TABLES; ALTER TABLE items ENABLE ROW LEVEL SECURITY;""")
+        self.start()
+        self.assertIn("row-level security", eventually(lambda: self.worker.failure("secured"), "the task to fail"))
+        self.sql("ALTER ROLE limited BYPASSRLS")
+        self.assert_converges()
+
     def test_initial_only_reads_the_rows_without_a_slot(self):
         self.prepare("once", rows=5, snapshot_mode="initial_only")
         self.start()
@@ -217,11 +262,13 @@ class Streaming(CaptureTestCase):
             writer.wait_for_rounds()
             eventually(lambda: self.slot("active") == "t", "the connector to reconnect")
             self.postgres.halt(shutdown)
+            eventually(lambda: "Check that the database is running" in self.status(), "the cause in the status")
             self.postgres.start()
         writer.wait_for_rounds()
         writer.stop()
         self.assert_converges()
         self.assert_no_duplicates()
+        self.assertNotIn("retrying", self.status())
 
     def test_resumes_between_rows_that_share_an_lsn(self):
         self.prepare("copied", lsn_flush_mode="manual")
@@ -268,6 +315,16 @@ class Streaming(CaptureTestCase):
         self.wait(lambda: len(self.events()) == 2, "the changes")
         self.assertEqual(self.events()[0]["after"], {"id": 1, "version": 0, "note": None, "gone": 7})
 
+    def test_value_outside_its_schema_fails_the_task_or_becomes_null(self):
+        self.prepare("outside", setup=ITEMS + "ALTER TABLE items ADD n numeric(5,2) NOT NULL DEFAULT 'NaN';", rows=1,
+                     event_converting_failure_handling_mode="fail")
+        self.start()
+        self.assertIn("public.items.n", eventually(lambda: self.worker.failure("outside"), "the task to fail"))
+        self.worker.create("outside", {**self.config, "event.converting.failure.handling.mode": "warn"})
+        self.assert_converges()
+        self.assertIsNone(self.events()[0]["after"]["n"])
+        self.assertIn("valueReplacedByNull", self.worker.log())
+
     def test_filtered_publication_replica_identity_and_heartbeats(self):
         self.prepare("options", setup=ITEMS + "CREATE TABLE other (n int);", rows=1, table_include_list="public.items",
                      publication_autocreate_mode="filtered", replica_identity_autoset_values="public.items:FULL",
@@ -295,12 +352,8 @@ class Streaming(CaptureTestCase):
 
 class Security(CaptureTestCase):
     def test_verifies_the_servers_certificate_and_streams_over_tls(self):
-        for name in ("server", "other"):
-            key, certificate = (os.path.join(self.postgres.data, f"{name}.{kind}") for kind in ("key", "crt"))
-            subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                            "-subj", "/CN=127.0.0.1", "-keyout", key, "-out", certificate], check=True,
-                           capture_output=True)
-            self.postgres.give(key)
+        self.postgres.make_certificate("server", self.postgres.data)
+        certificate = self.postgres.make_certificate("other", self.postgres.data)
         self.postgres.kill()
         self.postgres.settings["ssl"] = "on"
         self.postgres.start()
@@ -312,6 +365,27 @@ class Security(CaptureTestCase):
         self.start_streaming()
         self.sql("UPDATE items SET version = 1")
         self.assert_converges()
+
+
+class ExactlyOnce(CaptureTestCase):
+    @classmethod
+    def make_worker(cls):
+        return distributed_worker(cls.cluster, cls.directory, cls.cluster.port_base + 60, "once",
+                                  exactly_once_source_support="enabled", session_timeout_ms=6000)
+
+    def test_no_event_repeats_when_the_worker_is_killed_during_snapshot_and_transaction(self):
+        self.prepare("once", rows=10_000, exactly_once_support="required", max_batch_size=50)
+        self.start()
+        for count in (1, 10_001):
+            self.wait(lambda: len(self.reader.read(self.topic)) >= count, "the first events")
+            self.restart_worker()
+            if count == 1:
+                self.assert_converges()
+                self.sql("UPDATE items SET version = 1")
+        self.assert_converges()
+        self.assertEqual([(event["op"], event["after"]["id"]) for event in self.events()],
+                         [(op, key) for op in "ru" for key in range(1, 10_001)])
+        self.assertRegex(self.worker.log(), r"snapshotStarted.* rowsDone=[1-9]")
 
 
 class Replication(CaptureTestCase):

@@ -76,7 +76,8 @@ class Scenarios:
                           "INSERT INTO pairs VALUES (1, 'x', 0), (1, 'y', 0), (2, 'x', 0)")
         key, value = [field("a", "int32"), field("b", "string")], [field("n", "int32"), field("ignored", "string")]
         self.produce("pairs", (struct(key, 1, "x"), struct(value, 5, "i")),
-                     (struct(key, 9, "x"), struct(value, 5, "i")), (struct(key, 1, "y"), None), (struct(key, 2, "y"), None))
+                     (struct(key, 9, "x"), struct(value, 5, "i")), (struct(key, 1, "y"), None),
+                     (struct(key, 2, "y"), None))
         self.sink("pairs", insert_mode="update", pk_mode="record_key", delete_enabled=True, fields_whitelist="n")
         self.assert_rows("SELECT * FROM pairs ORDER BY a", [[1, "x", 5], [2, "x", 0]])
 
@@ -212,6 +213,16 @@ class WithPostgreSQL(ServerScenarios, WorkerTestCase):
         super().setUpClass()
         cls.database = cls.start_database(PostgreSQL)
 
+    def test_sink_writes_text_to_typed_columns_and_folds_unquoted_names(self):
+        self.database.sql("CREATE TABLE folded (id uuid, doc jsonb, tags text[])")
+        fields = [field("ID", "string"), field("doc", "string"),
+                  field("tags", "array", items={"type": "string", "optional": True}), field("Added", "int32")]
+        uuid = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"
+        self.produce("Folded", (None, struct(fields, uuid, '{"a":1}', [ODD, None, "NULL"], 5)))
+        self.sink("Folded", quote_sql_identifiers="never", auto_evolve=True)
+        self.assert_rows("SELECT id, doc, tags[1], tags[2] IS NULL, tags[3] IS NULL, added FROM folded",
+                         [[uuid, '{"a": 1}', ODD, "t", "f", 5]])
+
 
 class WithMariaDB(ServerScenarios, WorkerTestCase):
     BYTES, TIME, TIMESTAMP, SERIAL = "blob", "time(3)", "datetime(3)", "int AUTO_INCREMENT"
@@ -222,6 +233,22 @@ class WithMariaDB(ServerScenarios, WorkerTestCase):
     def setUpClass(cls):
         super().setUpClass()
         cls.database = cls.start_database(MariaDB)
+
+    def test_verifies_the_servers_certificate(self):
+        server, other = (self.database.make_certificate(name, self.database.directory) for name in ("server", "other"))
+        plain = self.database.options
+        self.addCleanup(self.restart_database, plain)
+        self.restart_database([*plain, f"--ssl-cert={server}", f"--ssl-key={server[:-3]}key"])
+        url = self.database.jdbc_settings()["connection.url"] + "?sslMode=verify-full&serverSslCert="
+        self.assertIn("TLS mode", self.rejection({"connection.url": url + other}))
+        self.source("cipher", mode="bulk", query="SHOW STATUS LIKE 'Ssl_cipher'", topic_prefix="cipher",
+                    connection_url=url + server)
+        self.assertTrue(self.worker.wait("cipher", lambda: self.reader.payloads("cipher"), "a row")[0]["Value"])
+
+    def restart_database(self, options):
+        self.database.kill()
+        self.database.options = options
+        self.database.start()
 
 
 class WithSQLite(Scenarios, WorkerTestCase):
