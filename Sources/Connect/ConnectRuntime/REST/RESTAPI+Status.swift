@@ -37,7 +37,7 @@ extension RESTAPI {
         let states = current.config.jobs(of: name).map {
             state(
                 of: $0, in: current, isRestarting: restarting.contains($0),
-                progress: metrics[$0]?.progress)
+                metrics: metrics[$0])
         }
         return JSONValue([
             "name": .string(name), "connector": states[0],
@@ -58,7 +58,7 @@ extension RESTAPI {
         return .json(
             state(
                 of: job, in: current, isRestarting: false,
-                progress: worker.metrics.snapshot[job]?.progress))
+                metrics: worker.metrics.snapshot[job]))
     }
 
     /// Returns the task that a path names.
@@ -103,7 +103,7 @@ extension RESTAPI {
     }
 
     private func state(
-        of job: Job, in current: Snapshot, isRestarting: Bool, progress: TaskProgress?
+        of job: Job, in current: Snapshot, isRestarting: Bool, metrics: WorkerMetrics.TaskMetrics?
     ) -> JSONValue {
         let status = current.statuses.jobs[job]
         return JSONValue([
@@ -111,7 +111,8 @@ extension RESTAPI {
             "state": .string((isRestarting ? .restarting : status?.state ?? .unassigned).rawValue),
             "worker_id": .string(status?.workerID ?? ""), "version": .nullable(status?.version),
             "trace": isRestarting ? nil : status?.trace.map(JSONValue.string),
-            "progress": progress.map {
+            "retrying": status?.state == .running ? metrics?.retryCause.map(JSONValue.string) : nil,
+            "progress": metrics?.progress.map {
                 JSONValue([
                     "activity": .string($0.activity), "completed": .integer($0.completed),
                     "total": $0.total.map { .integer($0) },

@@ -78,6 +78,11 @@ final class PluginServices: ConnectorContext {
         worker.metrics.add(amount, to: counter, of: job)
     }
 
+    /// Shows a retriable error in the task's status. Nil removes it.
+    func showRetry(_ error: ConnectError?) {
+        worker.metrics.setRetryCause(error?.description.masking(secrets), of: job)
+    }
+
     /// Logs a problem that can repeat often, at most once per interval.
     func warn(_ event: String, _ cause: any Error) {
         worker.log.write(

@@ -145,11 +145,13 @@ final class SinkTaskRun {
         do { try task.put(converted) } catch {
             guard error.isRetriable else { throw error }
             services.warn("putFailed", error)
+            services.showRetry(error)
             services.count(.retries)
             let backoff = Duration.milliseconds(300).doubled(putFailures, upTo: .seconds(10))
             retryAt = services.uptime + (context.retryBackoff.take() ?? backoff)
             return putFailures += 1
         }
+        services.showRetry(nil)
         let batch = exchange(&context.batch, with: [])
         for index in batch.indices
         where index == batch.count - 1 || batch[index + 1].partition != batch[index].partition {

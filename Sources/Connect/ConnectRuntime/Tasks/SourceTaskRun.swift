@@ -97,11 +97,13 @@ final class SourceTaskRun {
             do {
                 start = services.uptime
                 records = try task.poll()
+                services.showRetry(nil)
                 failures = 0
             } catch {
                 if error.kind == .interrupted, control.interruption.isRequested { return }
                 guard error.isRetriable else { throw error }
                 services.warn("pollFailed", error)
+                services.showRetry(error)
                 services.count(.retries)
                 pause(for: Duration.milliseconds(300).doubled(failures, upTo: .seconds(10)))
                 failures += 1

@@ -38,6 +38,8 @@ final class WorkerMetrics: Sendable {
     struct TaskMetrics {
         var counters: [TaskCounter: Int] = [:]
         var progress: TaskProgress?
+        /// The error of the last `poll` or `put`, if the worker is going to repeat the call.
+        var retryCause: String?
     }
 
     private let tasks = Mutex<[Job: TaskMetrics]>([:])
@@ -48,6 +50,10 @@ final class WorkerMetrics: Sendable {
 
     func setProgress(_ progress: TaskProgress?, of job: Job) {
         tasks.withLock { $0[job, default: TaskMetrics()].progress = progress }
+    }
+
+    func setRetryCause(_ cause: String?, of job: Job) {
+        tasks.withLock { $0[job, default: TaskMetrics()].retryCause = cause }
     }
 
     /// Discards the metrics of tasks that the worker no longer has.
