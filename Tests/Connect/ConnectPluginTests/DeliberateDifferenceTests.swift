@@ -34,6 +34,30 @@ import Testing
         }
     }
 
+    @Test func `a small record that its defaults or field names would make huge is a data error`()
+        throws
+    {
+        let long = String(repeating: "x", count: 300_000)
+        let items = [
+            (#"{"type":"string","default":"\#(long)"}"#, "null"),
+            (
+                #"{"type":"struct","fields":[{"type":"int8","optional":true,"field":"\#(long)"}]}"#,
+                "{}"
+            ),
+        ]
+        for (schema, element) in items {
+            func record(_ count: Int) -> [UInt8] {
+                let payload = Array(repeating: element, count: count).joined(separator: ",")
+                return Array(
+                    #"{"schema":{"type":"array","items":\#(schema)},"payload":[\#(payload)]}"#.utf8)
+            }
+            #expect(throws: ConnectError.self) { try json.decode(record(1_000), topic: "t") }
+            #expect(try json.decode(record(10), topic: "t").value.kind == .array)
+        }
+        let nested = SchemaAndValue(nil, .map([MapEntry(long, .map([]))]))
+        #expect(throws: ConnectError.self) { try transformed("Flatten$Value", [:], nested) }
+    }
+
     @Test func `records with the same JSON schema share one instance`() throws {
         let records = try [Schema.optionalInt8, .optionalString, .optionalInt8].map {
             try json.decode(json.encode(SchemaAndValue($0, .null), topic: "t"), topic: "t")

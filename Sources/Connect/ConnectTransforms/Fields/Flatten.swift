@@ -8,6 +8,9 @@ struct Flatten: PartTransformation {
     static let descriptor = PluginDescriptor(
         transform: "Flatten", "Flattens nested structs or maps.", [delimiter])
 
+    /// The length limit of a prefix in bytes. Each nested field repeats it, which could otherwise exhaust the memory.
+    private static let prefixLengthMax = 1_024
+
     private let delimiter: String
     private var schemas = SchemaCache<Schema>()
 
@@ -19,7 +22,7 @@ struct Flatten: PartTransformation {
         if data.value.isNull { return data }
         guard data.schema != nil else {
             var entries: [MapEntry] = []
-            append(try data.value.requireMap(for: "Flatten"), prefix: "", to: &entries)
+            try append(try data.value.requireMap(for: "Flatten"), prefix: "", to: &entries)
             return SchemaAndValue(nil, .map(entries.mergingDuplicateKeys()))
         }
         let contents = try data.value.requireStruct(for: "Flatten")
@@ -37,11 +40,14 @@ struct Flatten: PartTransformation {
         return SchemaAndValue(Struct(schema, values: values))
     }
 
-    private func append(_ entries: [MapEntry], prefix: String, to result: inout [MapEntry]) {
+    private func append(_ entries: [MapEntry], prefix: String, to result: inout [MapEntry])
+        throws(ConnectError)
+    {
+        try Self.check(prefix)
         for entry in entries {
             let name = prefix.isEmpty ? entry.key.javaText : prefix + delimiter + entry.key.javaText
             if case .map(let nested) = entry.value {
-                append(nested, prefix: name, to: &result)
+                try append(nested, prefix: name, to: &result)
             } else {
                 result.append(MapEntry(name, entry.value))
             }
@@ -59,10 +65,16 @@ struct Flatten: PartTransformation {
         }
     }
 
+    private static func check(_ prefix: String) throws(ConnectError) {
+        guard prefix.utf8.count > prefixLengthMax else { return }
+        throw ConnectError(.data, "The path of a nested field exceeds \(prefixLengthMax) bytes.")
+    }
+
     /// Returns the fields that are not structs. A field inherits the optionality and the default of its parent.
     private static func leaves(
         of parent: Schema, prefix: String, _ delimiter: String
     ) throws(ConnectError) -> [(name: String, schema: Schema)] {
+        try check(prefix)
         var result: [(name: String, schema: Schema)] = []
         for field in parent.fields {
             let name = prefix + field.name
