@@ -28,7 +28,7 @@ class StandaloneWorker:
                     "offset.storage.file.filename": os.path.join(directory, "offsets"),
                     **{name.replace("_", "."): value for name, value in properties.items()}}
         with open(self.config, "w") as file:
-            file.writelines(f"{name}={value}\n" for name, value in settings.items())
+            file.writelines(f"{name}={value}\n" for name, value in settings.items() if value is not None)
 
     def start(self):
         with open(self.log_path, "a") as log:

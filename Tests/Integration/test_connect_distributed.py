@@ -17,7 +17,7 @@ def distributed_worker(cluster, directory, port, group, command=None, **properti
               for key, value in (("topic", f"{group}-{kind}"), ("replication.factor", 1))}
     return StandaloneWorker(
         cluster, directory, port, command or [MARTLET[0], "connect-distributed"], group_id=group, **topics,
-        offset_storage_partitions=2, status_storage_partitions=2, heartbeat_interval_ms=500,
+        offset_storage_file_filename=None, offset_storage_partitions=2, status_storage_partitions=2, heartbeat_interval_ms=500,
         file_connector_directories=directory, task_shutdown_graceful_timeout_ms=30000, **properties)
 
 
