@@ -38,10 +38,8 @@ package struct ConfinedPath {
     /// Returns the path without symbolic links. Throws if it is not allowed.
     package func resolved() throws(ConnectError) -> String {
         // All failures have the same message, which therefore reveals nothing about paths outside the directories.
-        let roots = directories.compactMap { try? fileSystem.canonicalPath($0) }.map {
-            $0 == "/" ? $0 : $0 + "/"
-        }
-        guard let path = try? fileSystem.canonicalPath(text),
+        let roots = directories.compactMap(canonical).map { $0 == "/" ? $0 : $0 + "/" }
+        guard let path = canonical(text),
             roots.contains(where: { path.utf8.starts(with: $0.utf8) }),
             fileSystem.isRegularFile(path) || !fileSystem.exists(path)
         else {
@@ -51,6 +49,11 @@ package struct ConfinedPath {
                 remedy: "Add the directory to the worker's setting \(Self.setting).")
         }
         return path
+    }
+
+    /// Returns nil for a path that cannot be resolved, which is never allowed.
+    private func canonical(_ path: String) -> String? {
+        do { return try fileSystem.canonicalPath(path) } catch { return nil }
     }
 }
 

@@ -24,9 +24,12 @@ public struct TimeZone: Sendable {
         let isName = id.allSatisfy {
             $0.isASCII && ($0.isLetter || $0.isNumber || "/_+-".contains($0))
         }
-        guard isName, let file = try? LinuxFileSystem().bytes(of: "\(Self.directory)/\(id)"),
-            let rules = ZoneRules(tzif: file)
-        else { return nil }
+        guard isName else { return nil }
+        let file: [UInt8]
+        do { file = try LinuxFileSystem().bytes(of: "\(Self.directory)/\(id)") } catch {
+            return nil
+        }
+        guard let rules = ZoneRules(tzif: file) else { return nil }
         self.init(id: id, rules: rules)
     }
 

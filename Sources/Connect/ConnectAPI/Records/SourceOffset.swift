@@ -20,7 +20,9 @@ public struct SourceOffset: Hashable, Sendable, ExpressibleByDictionaryLiteral,
         set { entries[name] = newValue }
     }
 
-    public var description: String { (try? json().text()) ?? "an invalid offset" }
+    public var description: String {
+        do { return try json().text() } catch { return error.message }
+    }
 
     /// Decodes a JSON object. Returns nil for any other value and for an object with nested values.
     package init?(json: JSONValue) {

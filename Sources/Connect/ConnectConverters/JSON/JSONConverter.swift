@@ -93,9 +93,10 @@ public final class JSONConverter: Converter, HeaderConverter {
             let isBlank = fixedSchema == nil && bytes.allSatisfy { $0 <= 0x20 }
             return try decoder.data(from: isBlank ? .null : Self.parse(bytes[...]), fixedSchema)
         }
-        // An unusual or malformed record continues below, where it is parsed completely.
-        if let (schema, payload) = envelopes.split(bytes), let json = try? Self.parse(payload) {
-            return try decoder.data(from: json, schema)
+        if let (schema, payload) = envelopes.split(bytes) {
+            let result = Result { () throws(ConnectError) in try Self.parse(payload) }
+            // Otherwise the record is parsed completely below, so that the error describes the whole record.
+            if case .success(let json) = result { return try decoder.data(from: json, schema) }
         }
         let json = try Self.parse(bytes[...])
         guard json.members?.count == 2, let schemaJSON = json["schema"],

@@ -212,9 +212,8 @@ enum S3Settings {
 
     /// Resolves backslash escapes, which Java shares with JSON.
     private static func unescaped(_ text: String) throws(InvalidValue) -> [UInt8] {
-        guard let value = try? JSONValue(parsing: "\"\(text)\"").string else {
+        do { return Array((try JSONValue(parsing: "\"\(text)\"").string ?? "").utf8) } catch {
             throw InvalidValue("The value has an invalid escape or an unescaped quotation mark.")
         }
-        return Array(value.utf8)
     }
 }

@@ -50,10 +50,10 @@ struct CredentialsProvider {
         if let file = environment["AWS_WEB_IDENTITY_TOKEN_FILE"],
             let role = environment["AWS_ROLE_ARN"]
         {
-            return try assume(role: role, token: try Self.token(in: file))
+            return try assume(role: role, token: try Self.text(of: file))
         }
         if let credentials = Self.read(
-            profile(), "aws_access_key_id", "aws_secret_access_key", "aws_session_token")
+            try profile(), "aws_access_key_id", "aws_secret_access_key", "aws_session_token")
         {
             return credentials
         }
@@ -62,7 +62,7 @@ struct CredentialsProvider {
         }
         if let url = relative ?? environment["AWS_CONTAINER_CREDENTIALS_FULL_URI"] {
             let token =
-                try environment["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"].map(Self.token)
+                try environment["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"].map(Self.text)
                 ?? environment["AWS_CONTAINER_AUTHORIZATION_TOKEN"]
             let headers = token.map { [HTTPHeaderField("Authorization", $0)] } ?? []
             return try Self.read(
@@ -73,13 +73,13 @@ struct CredentialsProvider {
     }
 
     /// Returns the settings of the selected profile in the shared credentials file, which need not exist.
-    private func profile() -> [String: String] {
+    private func profile() throws(ConnectError) -> [String: String] {
         let path =
             environment["AWS_SHARED_CREDENTIALS_FILE"]
             ?? "\(environment["HOME"] ?? "")/.aws/credentials"
-        let lines = ((try? LinuxFileSystem().text(of: path)) ?? "").split(
-            whereSeparator: \.isNewline
-        ).map(\.trimmedAsInJava)
+        guard LinuxFileSystem().exists(path) else { return [:] }
+        let lines = try Self.text(of: path).split(whereSeparator: \.isNewline).map(
+            \.trimmedAsInJava)
         let section = lines.drop { $0 != "[\(environment["AWS_PROFILE"] ?? "default")]" }
             .dropFirst().prefix { $0.first != "[" }
         let pairs = section.map { $0.split(separator: "=", maxSplits: 1).map(\.trimmedAsInJava) }
@@ -144,9 +144,10 @@ struct CredentialsProvider {
         return response
     }
 
-    private static func token(in path: String) throws(ConnectError) -> String {
+    private static func text(of path: String) throws(ConnectError) -> String {
         do { return try LinuxFileSystem().text(of: path).trimmedAsInJava } catch {
-            throw ConnectError(.failed, "The AWS token cannot be read: \(error).", remedy: remedy)
+            throw ConnectError(
+                .failed, "The AWS credentials cannot be read: \(error).", remedy: remedy)
         }
     }
 
@@ -160,7 +161,12 @@ struct CredentialsProvider {
     private static func read(json response: HTTPClientResponse) throws(ConnectError)
         -> AWSCredentials
     {
-        guard let json = try? JSONValue(parsing: response.body.utf8 ?? ""),
+        let json: JSONValue
+        do { json = try JSONValue(parsing: response.body.utf8 ?? "") } catch {
+            throw ConnectError(
+                .retriable, "The response for the AWS role is \(error).", remedy: remedy)
+        }
+        guard
             let key = json["AccessKeyId"]?.string,
             let secret = json["SecretAccessKey"]?.string
         else {

@@ -110,14 +110,19 @@ final class S3Client {
         guard response.element("ETag") != nil else { throw incomplete(operation) }
     }
 
-    /// Deletes the parts of an upload, even if the task is stopping. Returns false if that fails.
-    func abortUpload(_ key: String, upload: String) -> Bool {
+    /// Deletes the parts of an upload, even if the task is stopping.
+    func abortUpload(_ key: String, upload: String) throws(ConnectError) {
         let operation = Operation(
             method: "DELETE", key: key, query: ["uploadId": upload], timeout: .seconds(2))
-        guard let credentials = provider.latest,
-            let request = try? request(for: operation, credentials)
-        else { return false }
-        return (try? http.performDuringShutdown(request))?.isSuccess == true
+        guard let credentials = provider.latest else {
+            preconditionFailure("Creating the upload needed credentials.")
+        }
+        let request = try request(for: operation, credentials)
+        let response: HTTPClientResponse
+        do { response = try http.performDuringShutdown(request) } catch {
+            throw ConnectError(.failed, "The request to S3 failed: \(error).")
+        }
+        guard response.isSuccess else { throw failure(of: operation, response) }
     }
 
     private func perform(_ operation: Operation, tolerating code: String? = nil)

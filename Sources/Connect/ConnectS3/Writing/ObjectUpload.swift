@@ -62,8 +62,10 @@ final class ObjectUpload {
         try client.completeUpload(key, upload: uploadID, tags: partTags)
     }
 
-    /// Deletes the uploaded parts. Returns false if they remain in the bucket.
-    func abort() -> Bool { uploadID.map { client.abortUpload(key, upload: $0) } ?? true }
+    /// Deletes the uploaded parts.
+    func abort() throws(ConnectError) {
+        if let uploadID { try client.abortUpload(key, upload: uploadID) }
+    }
 
     private func compress(isLast: Bool) throws(ConnectError) {
         do { try gzip?.compress(uncompressed, isLast: isLast, into: &buffer) } catch {

@@ -133,8 +133,8 @@ final class PartitionWriter {
     /// Discards the batch. Its records will be consumed again.
     func discard() {
         // One failure ends the attempts, so that an unreachable store does not delay a rebalance.
-        if let remaining = batch?.objects.first(where: { !$0.abort() }) {
-            context.log.warn("uploadNotAborted", ["key": remaining.key])
+        do { for object in batch?.objects ?? [] { try object.abort() } } catch {
+            context.log.warn("uploadNotAborted", ["partition": partition, "cause": error])
         }
         (batch, memorySize) = (nil, 0)
     }

@@ -13,9 +13,7 @@ struct Partitioner {
     /// The length limit of a directory in bytes. S3 limits a whole key to 1,024 bytes.
     private static let directoryLengthMax = 700
     private static let isoFormats = [
-        DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ssXXX"),
-        DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ssXX"),
-        DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ssX"),
+        DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ssZ"),
         DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ss"),
         DateFormat(constant: "yyyy-MM-dd"),
     ]
