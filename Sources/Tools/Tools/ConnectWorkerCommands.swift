@@ -2,6 +2,7 @@ internal import ConnectPlugins
 internal import ConnectRuntime
 internal import NodeTools
 internal import Platform
+internal import ToolIO
 internal import ToolKit
 
 /// The `connect-standalone` tool.
