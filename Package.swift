@@ -510,7 +510,7 @@ let unitTests: [Target] = [
         uses: ["Bytes", "Model", "Ports", "Platform", "Networking", "HTTPClient"]),
     tests(
         "HTTPServerTests", in: "IO",
-        uses: ["Bytes", "Ports", "Platform", "HTTPRouting", "HTTPServer"]),
+        uses: ["Bytes", "Ports", "HTTPRouting", "HTTPServer"]),
     tests("SQLClientTests", in: "IO", uses: ["Platform", "SQLClient"]),
     tests(
         "IdentityProvidersTests", in: "IO", uses: ["Bytes", "Model", "Ports", "IdentityProviders"]),
@@ -553,7 +553,7 @@ let unitTests: [Target] = [
             "Bytes", "Model", "TextFormats", "Wire", "InternalRecords", "Records", "Cryptography",
             "Configuration", "Telemetry", "Metadata", "Platform", "ClientCore", "Client",
             "ClientAdmin", "ClientSetup", "ToolIO", "ToolKit", "AdminTools", "GroupTools",
-            "ClientTools", "StorageTools", "NodeTools", "Tools",
+            "ClientTools", "StorageTools", "NodeTools", "Tools", "TestSupport",
         ]),
     tests(
         "SimulationTests", in: "Simulation",

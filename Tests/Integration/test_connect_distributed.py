@@ -17,7 +17,8 @@ def distributed_worker(cluster, directory, port, group, command=None, **properti
               for key, value in (("topic", f"{group}-{kind}"), ("replication.factor", 1))}
     return StandaloneWorker(
         cluster, directory, port, command or [MARTLET[0], "connect-distributed"], group_id=group, **topics,
-        offset_storage_file_filename=None, offset_storage_partitions=2, status_storage_partitions=2, heartbeat_interval_ms=500,
+        offset_storage_file_filename=None, offset_storage_partitions=2, status_storage_partitions=2,
+                            heartbeat_interval_ms=500,
         file_connector_directories=directory, task_shutdown_graceful_timeout_ms=30000, **properties)
 
 
@@ -35,7 +36,8 @@ class DistributedWorkerTests(unittest.TestCase):
 
     def start_workers(self, count, **properties):
         for number in range(count):
-            worker = distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, "g", **properties)
+            worker = distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, "g",
+                                        **properties)
             self.addCleanup(worker.kill)
             self.workers.append(worker.start())
         return self.workers
@@ -45,7 +47,8 @@ class DistributedWorkerTests(unittest.TestCase):
         eventually(lambda: read() == expected, lambda: f"{expected}, not {read()}\n{logs()}")
 
     def source(self, name, **more):
-        return {"connector.class": "FileStreamSource", "file": f"{self.directory}/{name}.in", "topic": name, **STRINGS, **more}
+        return {"connector.class": "FileStreamSource", "file": f"{self.directory}/{name}.in", "topic": name, **STRINGS,
+                **more}
 
     def owner(self, name, via):
         """Returns the worker on which the connector's first task is running, or None."""

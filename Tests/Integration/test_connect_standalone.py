@@ -62,10 +62,12 @@ class StandaloneWorkerTests(WorkerTestCase):
         return os.path.join(self.directory, name)
 
     def source(self, name, **more):
-        return {"connector.class": "FileStreamSource", "file": self.path(f"{name}.in"), "topic": name, **STRINGS, **more}
+        return {"connector.class": "FileStreamSource", "file": self.path(f"{name}.in"), "topic": name, **STRINGS,
+                **more}
 
     def sink(self, topic, **more):
-        return {"connector.class": "FileStreamSink", "file": self.path(f"{topic}.out"), "topics": topic, **STRINGS, **more}
+        return {"connector.class": "FileStreamSink", "file": self.path(f"{topic}.out"), "topics": topic, **STRINGS,
+                **more}
 
     def produce(self, topic, values):
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap})
@@ -117,10 +119,12 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.assertEqual(self.texts("crud"), [])
         self.expect(202, "PUT", f"{path}/resume")
         eventually(lambda: self.expect(200, "GET", f"{path}/tasks")[0]["config"]["topic"] == "crud2", "new tasks")
-        self.assertEqual(self.expect(202, "POST", f"{path}/restart?includeTasks=true")["tasks"][0]["state"], "RESTARTING")
+        self.assertEqual(self.expect(202, "POST", f"{path}/restart?includeTasks=true")["tasks"][0]["state"],
+                         "RESTARTING")
         self.expect(204, "POST", f"{path}/tasks/0/restart")
         self.expect(404, "POST", f"{path}/tasks/1/restart")
-        self.assertEqual(set(self.expect(200, "GET", "/connectors?expand=info&expand=status")[name]), {"info", "status"})
+        self.assertEqual(set(self.expect(200, "GET", "/connectors?expand=info&expand=status")[name]),
+                         {"info", "status"})
         self.expect(204, "DELETE", path)
         self.assertEqual(self.expect(404, "GET", path), {"error_code": 404, "message": f"Connector {name} not found"})
 
@@ -150,7 +154,8 @@ class StandaloneWorkerTests(WorkerTestCase):
                                  self.sink("t", name="n", **{key: value}))
             self.assertIn(key, [entry["value"]["name"] for entry in result["configs"] if entry["value"]["errors"]])
         transform = {"transforms": "r", "transforms.r.type": "RegexRouter"}
-        self.assertIn("transforms.r.regex", self.expect(400, "PUT", "/connectors/n/config", self.sink("t", **transform))["message"])
+        self.assertIn("transforms.r.regex",
+                      self.expect(400, "PUT", "/connectors/n/config", self.sink("t", **transform))["message"])
         unknown = self.expect(400, "PUT", "/connectors/n/config", {"connector.class": "com.example.Missing"})
         self.assertIn("FileStreamSinkConnector", unknown["message"])
         huge = {"name": "n", "config": self.sink("t", **{str(number): "" for number in range(100_000)})}
@@ -165,7 +170,8 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.assertIn("offset 1 of poison-0", eventually(lambda: self.worker.failure("poison"), "the failure"))
         self.worker.create("poison", {
             **config, "errors.tolerance": "all", "errors.deadletterqueue.topic.name": "dead",
-            "errors.deadletterqueue.topic.replication.factor": "1", "errors.deadletterqueue.context.headers.enable": "true"})
+            "errors.deadletterqueue.topic.replication.factor": "1",
+                                      "errors.deadletterqueue.context.headers.enable": "true"})
         self.wait_for({"kafka_offset": 3}, lambda: self.worker.offset("poison"))
         self.assertEqual(lines_of(self.path("poison.out")), ["1", "3"])
         [letter] = self.reader.read("dead")
@@ -190,7 +196,8 @@ class StandaloneWorkerTests(WorkerTestCase):
             "transforms.route.replacement": "wide-$1", "transforms.never.type": "Filter", "predicates": "p",
             "transforms.never.predicate": "p", "predicates.p.type": "RecordIsTombstone",
             "topic.creation.default.partitions": "1", "topic.creation.default.replication.factor": "1",
-            "topic.creation.groups": "wide", "topic.creation.wide.include": "wide-.*", "topic.creation.wide.partitions": "4"}))
+            "topic.creation.groups": "wide", "topic.creation.wide.include": "wide-.*",
+                                                       "topic.creation.wide.partitions": "4"}))
         self.wait_for({"position": 4}, lambda: self.worker.offset("routed"))
         topics = AdminClient({"bootstrap.servers": self.cluster.bootstrap}).list_topics(timeout=60).topics
         self.assertEqual(len(topics["wide-routed"].partitions), 4)
@@ -217,8 +224,10 @@ class StandaloneWorkerTests(WorkerTestCase):
         info = self.expect(200, "GET", "/")
         self.assertEqual(info["kafka_cluster_id"], self.cluster.cluster_id)
         self.assertIn(f"(Kafka {info['version']})", run("version").stdout)
-        self.assertEqual({plugin["type"] for plugin in self.expect(200, "GET", "/connector-plugins")}, {"source", "sink"})
-        self.assertIn("topics", [key["name"] for key in self.expect(200, "GET", "/connector-plugins/FileStreamSink/config")])
+        self.assertEqual({plugin["type"] for plugin in self.expect(200, "GET", "/connector-plugins")},
+                         {"source", "sink"})
+        self.assertIn("topics",
+                      [key["name"] for key in self.expect(200, "GET", "/connector-plugins/FileStreamSink/config")])
         changed = self.expect(200, "PUT", "/admin/loggers/org.apache.kafka.connect.file", {"level": "debug"})
         self.assertEqual(self.expect(200, "GET", f"/admin/loggers/{changed[0]}")["level"], "DEBUG")
         self.expect(405, "DELETE", "/connectors")
@@ -228,7 +237,8 @@ class StandaloneWorkerTests(WorkerTestCase):
         os.mkdir(directory)
         for name in "trusted", "stranger":
             pem = f"{directory}/{name}.pem"
-            done = subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+            done = subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+                                   "-nodes",
                                    "-subj", "/CN=worker", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", pem],
                                   check=True, capture_output=True, text=True)
             append(pem, [done.stdout])
@@ -237,9 +247,11 @@ class StandaloneWorkerTests(WorkerTestCase):
         tls = {"keystore.type": "PEM", "keystore.location": f"{directory}/trusted.pem", "client.auth": "required",
                "truststore.type": "PEM", "truststore.location": f"{directory}/trusted.crt"}
         worker = StandaloneWorker(
-            self.cluster, directory, port, listeners=f"https://127.0.0.1:{port}", rest_basic_auth_file=f"{directory}/users",
+            self.cluster, directory, port, listeners=f"https://127.0.0.1:{port}",
+                                  rest_basic_auth_file=f"{directory}/users",
             admin_listeners=f"http://127.0.0.1:{port + 1}", access_control_allow_origin="https://ui",
-            response_http_headers_config="add X-Frame-Options: DENY", **{f"listeners.https.ssl.{k}": v for k, v in tls.items()})
+            response_http_headers_config="add X-Frame-Options: DENY",
+                                  **{f"listeners.https.ssl.{k}": v for k, v in tls.items()})
         worker.is_ready = lambda: " started " in worker.log() or self.assertIsNone(worker.process.poll(), worker.log())
         self.addCleanup(worker.kill)
         worker.start()
@@ -252,16 +264,20 @@ class StandaloneWorkerTests(WorkerTestCase):
             return fetch(base + path, context, Authorization=f"Basic {credentials}", Origin="https://ui")
 
         status, headers, _ = get("/connectors")
-        self.assertEqual((status, headers["X-Frame-Options"], headers["Access-Control-Allow-Origin"]), (200, "DENY", "https://ui"))
+        self.assertEqual((status, headers["X-Frame-Options"], headers["Access-Control-Allow-Origin"]),
+                         (200, "DENY", "https://ui"))
         self.assertEqual([get("/", None)[0], get("/", "stranger")[0], get("/", password="open")[0]], [403, 403, 401])
-        self.assertEqual([get("/admin/loggers")[0], get("/admin/loggers", base=f"http://127.0.0.1:{port + 1}")[0]], [404, 200])
+        self.assertEqual([get("/admin/loggers")[0], get("/admin/loggers", base=f"http://127.0.0.1:{port + 1}")[0]],
+                         [404, 200])
 
     def test_connector_files_are_loaded_and_a_corrupt_offsets_file_stops_the_start(self):
         directory = self.path("files")
         os.mkdir(directory)
-        worker = StandaloneWorker(self.cluster, directory, self.cluster.port_base + 63, file_connector_directories=self.directory)
+        worker = StandaloneWorker(self.cluster, directory, self.cluster.port_base + 63,
+                                  file_connector_directories=self.directory)
         self.addCleanup(worker.kill)
-        append(f"{directory}/c.properties", [f"{key}={value}" for key, value in self.source("loaded").items()] + ["name=loaded"])
+        append(f"{directory}/c.properties",
+               [f"{key}={value}" for key, value in self.source("loaded").items()] + ["name=loaded"])
         # The worker's own file must come first, so it becomes part of the command.
         worker.command, worker.config = [*worker.command, worker.config], f"{directory}/c.properties"
         self.assertEqual(worker.start().request("GET", "/connectors")[1], ["loaded"])

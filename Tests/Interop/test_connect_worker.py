@@ -43,7 +43,8 @@ class WorkerTakeover(unittest.TestCase):
     def test_standalone_workers_read_each_others_offsets_file(self):
         for command in kafka_worker("connect-standalone"), None, kafka_worker("connect-standalone"):
             worker = self.start(StandaloneWorker(self.cluster, self.directory, self.cluster.port_base + 60, command,
-                                                 file_connector_directories=self.directory, plugin_discovery="service_load"))
+                                                 file_connector_directories=self.directory,
+                                                 plugin_discovery="service_load"))
             worker.create("in", self.source)
             self.copy_a_line(worker)
             worker.terminate()
@@ -52,7 +53,8 @@ class WorkerTakeover(unittest.TestCase):
         settings = {"exactly_once_source_support": "enabled", "plugin_discovery": "service_load",
                     "scheduled_rebalance_max_delay_ms": 0}
         kafka, martlet = (
-            distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, "g", command, **settings)
+            distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, "g", command,
+                               **settings)
             for number, command in enumerate([kafka_worker("connect-distributed"), None]))
         self.start(kafka).create("in", self.source)
         self.copy_a_line(kafka)
@@ -61,10 +63,13 @@ class WorkerTakeover(unittest.TestCase):
             self.start(follower)
             config = {"connector.class": "FileStreamSink", "file": self.output + sink, "topics": "lines", **STRINGS,
                       "consumer.override.isolation.level": "read_committed"}
-            eventually(lambda: follower.request("PUT", f"/connectors/{sink}/config", config)[0] in (200, 201), follower.log)
-            eventually(lambda: lines_of(self.output + sink) == self.lines, lambda: leader.log() + follower.log(), timeout=300)
+            eventually(lambda: follower.request("PUT", f"/connectors/{sink}/config", config)[0] in (200, 201),
+                       follower.log)
+            eventually(lambda: lines_of(self.output + sink) == self.lines, lambda: leader.log() + follower.log(),
+                       timeout=300)
             eventually(lambda: len({status["status"]["connector"]["worker_id"] for status in
-                                    leader.request("GET", "/connectors?expand=status")[1].values()}) == 2, "a rebalance")
+                                    leader.request("GET", "/connectors?expand=status")[1].values()}) == 2,
+                       "a rebalance")
             leader.terminate()
             self.copy_a_line(follower)
             eventually(lambda: states(follower, sink) == ["RUNNING"] * 2, follower.log)

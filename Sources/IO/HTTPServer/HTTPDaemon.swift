@@ -38,7 +38,8 @@ internal import Ports
         if tls?.versions.contains(.tls13) == true { priorities += ":+VERS-TLS1.3" }
         if tls?.versions.contains(.tls12) == true { priorities += ":+VERS-TLS1.2" }
         var cause = [UInt8](repeating: 0, count: 512)
-        // SAFETY: The strings outlive the call, which copies them. `loopStopped` frees the instance while `self` exists.
+        // SAFETY: The strings outlive the call, which copies them. `loopStopped` frees the instance while `self`
+        // exists.
         func start(
             _ host: UnsafePointer<CChar>, _ identity: UnsafePointer<CChar>?,
             _ trusted: UnsafePointer<CChar>?, _ priorities: UnsafePointer<CChar>

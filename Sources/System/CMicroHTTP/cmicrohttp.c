@@ -81,7 +81,8 @@ static enum MHD_Result on_request(
     const char *bytes, size_t *size, void **request) {
     size_t count = *size;
     *size = 0;
-    return ((chttpd_server *)context)->callbacks.received(owner_of(connection), method, bytes, count) ? MHD_YES : MHD_NO;
+    chttpd_server *server = context;
+    return server->callbacks.received(owner_of(connection), method, bytes, count) ? MHD_YES : MHD_NO;
 }
 
 static void on_completed(
@@ -130,7 +131,8 @@ static struct MHD_Daemon *start_daemon(chttpd_server *server, struct chttpd_opti
         {server->trusted ? MHD_OPTION_HTTPS_MEM_TRUST : MHD_OPTION_END, 0, server->trusted},
         {MHD_OPTION_END, 0, NULL},
     };
-    unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG | (server->identity ? MHD_USE_TLS : 0);
+    unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG;
+    if (server->identity) flags |= MHD_USE_TLS;
     return dl_MHD_start_daemon(
         flags, 0, NULL, NULL, on_request, server, MHD_OPTION_EXTERNAL_LOGGER, on_message, server,
         MHD_OPTION_LISTEN_SOCKET, descriptor, MHD_OPTION_CONNECTION_LIMIT, options.connections_max,
@@ -244,7 +246,8 @@ chttpd_response *chttpd_make_streamed_response(chttpd_server *server, chttpd_con
     struct stream *stream = malloc(sizeof *stream);
     if (!stream) return NULL;
     *stream = (struct stream){server, owner_of(connection)};
-    struct MHD_Response *response = dl_MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 16384, on_read, stream, free);
+    struct MHD_Response *response =
+        dl_MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 16384, on_read, stream, free);
     if (!response) free(stream);
     return (chttpd_response *)response;
 }

@@ -2,7 +2,6 @@ import Bytes
 import Glibc
 import HTTPRouting
 import HTTPServer
-import Platform
 import Ports
 import Synchronization
 import Testing
@@ -73,10 +72,7 @@ struct HTTPServerTests {
         slow.send("GET / HTTP/1.1\r\nX: ")
         let waiting = RawClient(port: server.port)
         waiting.send("GET / HTTP/1.0\r\n\r\n")
-        let sent = (0..<600).prefix { _ in
-            SystemThread.sleep(for: .milliseconds(100))
-            return slow.send("x")
-        }
+        let sent = (0..<600).prefix { _ in slow.send("x") && !slow.closesSoon() }
         #expect(sent.count < 600)
         #expect(waiting.readToEnd().contains(" 200 "))
     }
@@ -141,6 +137,12 @@ private final class RawClient {
     @discardableResult
     func send(_ text: String) -> Bool {
         unsafe Glibc.send(descriptor, text, text.utf8.count, Int32(MSG_NOSIGNAL)) > 0
+    }
+
+    /// Returns whether the server responds or closes the connection within 100 ms.
+    func closesSoon() -> Bool {
+        var entry = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+        return unsafe poll(&entry, 1, 100) > 0
     }
 
     func readToEnd() -> String { read(until: "\0") }

@@ -2,8 +2,8 @@ public import Model
 
 /// The leader's assignment of jobs to workers. It corresponds to Kafka's `IncrementalCooperativeAssignor` (KIP-415).
 ///
-/// A job is assigned only if no member has it. A move therefore takes two rebalances: the first revokes the job, and the
-/// second assigns it. Connectors and tasks are balanced separately.
+/// A job is assigned only if no member has it. A move therefore takes two rebalances: the first revokes the job, and
+/// the second assigns it. Connectors and tasks are balanced separately.
 public struct CooperativeAssignor: Sendable {
     /// How long the jobs of a lost worker wait for it to return.
     private let lostWorkerDelay: Duration

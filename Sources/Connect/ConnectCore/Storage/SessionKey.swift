@@ -20,7 +20,7 @@ public struct SessionKey: Hashable, Sendable {
 
     /// Returns the HMAC of a request body, or nil if OpenSSL fails.
     public func signature(of body: SharedBytes) -> SharedBytes? {
-        try? SHA256.hmac(body, key: secret)
+        do { return try SHA256.hmac(body, key: secret) } catch { return nil }
     }
 
     public func isValid(_ signature: SharedBytes, for body: SharedBytes) -> Bool {

@@ -16,8 +16,8 @@ extension JSONValue {
 
     /// Parses UTF-8 text. Returns nil if it is not JSON.
     package init?(bytes: SharedBytes) {
-        guard let text = bytes.utf8, let json = try? JSONValue(parsing: text) else { return nil }
-        self = json
+        guard let text = bytes.utf8 else { return nil }
+        do { try self.init(parsing: text) } catch { return nil }
     }
 
     package static func integer(_ value: some BinaryInteger) -> JSONValue {

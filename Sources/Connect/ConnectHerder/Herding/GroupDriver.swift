@@ -85,7 +85,7 @@ final class GroupDriver {
         var request = FindCoordinatorRequest()
         request.coordinatorKeys = [cluster.groupID]
         lookup.request(request, versions: 4...6, within: shortTimeout) { [self] result in
-            let found = (try? result.get())?.coordinators.first
+            let found = result.value?.coordinators.first
             var endpoint: Endpoint?
             if let found, found.errorCode == .none, let port = UInt16(exactly: found.port) {
                 endpoint = Endpoint(

@@ -176,8 +176,8 @@ extension Herder {
         }
     }
 
-    /// Fails if a task has been replaced. A task calls it again after it has initialized its producer, because a fencing
-    /// round before that moment did not affect the producer.
+    /// Fails if a task has been replaced. A task calls it again after it has initialized its producer, because a
+    /// fencing round before that moment did not affect the producer.
     public func checkTaskIsCurrent(_ spec: JobSpec, then: @escaping Completion) {
         refreshConfig { [self] error in
             let connector = config.connectors[spec.job.connector]

@@ -74,7 +74,7 @@ public final class TopicLog: RecordLog {
                 admin.cleanupPolicy(of: topic.name) { [self] policy in
                     if let error = policy.error { return then(error) }
                     if let problem = problem(
-                        partitionCount: leaders.count, policy: try? policy.get())
+                        partitionCount: leaders.count, policy: policy.value ?? nil)
                     {
                         return then(.rejected(.invalidConfig, message: problem))
                     }

@@ -67,7 +67,7 @@ extension ClientDriver {
                     topic, leaders.indices.filter { leaders[$0] == leader })
                 request(list, to: .node(leader), within: Self.adminTimeout) { result in
                     if case .failure(let error) = result { failure = error }
-                    for found in (try? result.get())?.topics.first?.partitions ?? [] {
+                    for found in result.value?.topics.first?.partitions ?? [] {
                         if found.errorCode == .none {
                             ends[TopicPartition(topic, found.partitionIndex)] = Offset(found.offset)
                         } else {
@@ -115,7 +115,7 @@ extension ClientDriver {
         var create = CreateTopicsRequest()
         create.topics = [topic]
         request(create, within: .seconds(30)) { result in
-            guard let found = (try? result.get())?.topics.first else { return then(result.error) }
+            guard let found = result.value?.topics.first else { return then(result.error) }
             let exists = found.errorCode == .none || found.errorCode == .topicAlreadyExists
             then(exists ? nil : .rejected(found.errorCode, message: found.errorMessage))
         }
@@ -143,8 +143,11 @@ extension ClientDriver {
 }
 
 extension Result {
+    /// The value, or nil for a failure.
+    var value: Success? { if case .success(let value) = self { value } else { nil } }
+
     /// The error, or nil for a success.
-    package var error: Failure? { if case .failure(let error) = self { error } else { nil } }
+    var error: Failure? { if case .failure(let error) = self { error } else { nil } }
 }
 
 extension ClientError {

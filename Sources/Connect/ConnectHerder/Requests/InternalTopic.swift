@@ -11,8 +11,8 @@ public struct InternalTopic: Hashable, Sendable {
     public var settings: [String: String] = [:]
     /// Whether the worker creates the topic if it is missing (KIP-1209).
     public var isCreatedAutomatically = true
-    /// Whether `TopicLog.start` completes before it has read the topic. An offsets topic may end in an open transaction,
-    /// which is aborted only when its task starts again.
+    /// Whether `TopicLog.start` completes before it has read the topic. An offsets topic may end in an open
+    /// transaction, which is aborted only when its task starts again.
     public var isReadLazily = false
     /// Whether the topic must have exactly one partition, as the config topic must.
     var needsTotalOrder = false

@@ -65,7 +65,8 @@ struct ConnectorValidation {
             let found = ConfigProblem(prefix + problem.name, problem.message)
             if !problems.contains(found) { problems.append(found) }
         }
-        return try? definition.parse(own)
+        // A failure repeats the problems above.
+        do { return try definition.parse(own) } catch { return nil }
     }
 
     private mutating func checkConverters() {

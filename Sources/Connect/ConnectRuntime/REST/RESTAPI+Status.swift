@@ -99,7 +99,9 @@ extension RESTAPI {
     }
 
     private func type(of connector: ClusterConfigState.Connector) -> JSONValue {
-        .string((try? worker.plugin(for: connector.settings))?.kind.rawValue ?? "unknown")
+        do { return .string(try worker.plugin(for: connector.settings).kind.rawValue) } catch {
+            return .string("unknown")
+        }
     }
 
     private func state(

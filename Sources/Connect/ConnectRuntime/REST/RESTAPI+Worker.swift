@@ -20,12 +20,17 @@ extension RESTAPI {
             ]))
     }
 
+    /// False also if the herder's event loop does not respond.
+    private var isReady: Bool {
+        herder.promise(of: Bool.self) { $1($0.isReady) }.wait(for: .seconds(10)) == true
+    }
+
     /// Reports whether the worker can handle requests (KIP-1017).
     func health() -> HTTPResponse {
         let (status, word, message) =
             if !hasStarted {
                 (503, "starting", "The worker is still starting.")
-            } else if (try? snapshot())?.isReady == true {
+            } else if isReady {
                 (200, "healthy", "The worker has started and is ready to handle requests.")
             } else {
                 (

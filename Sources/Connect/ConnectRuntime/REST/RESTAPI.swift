@@ -8,7 +8,8 @@ internal import Ports
 internal import Synchronization
 internal import TextFormats
 
-/// The endpoints of Kafka Connect's REST API. They run on threads that may block, and call the herder on its event loop.
+/// The endpoints of Kafka Connect's REST API. They run on threads that may block, and call the herder on its event
+/// loop.
 final class RESTAPI: Sendable {
     /// A request and the parameters of its path.
     struct Call {

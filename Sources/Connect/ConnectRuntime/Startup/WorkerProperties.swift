@@ -36,7 +36,11 @@ struct WorkerProperties {
         if settings["client.id"] == nil { client.clientID = "connect-worker" }
         self.client = client
         let known = definition.entries.map(\.name) + ["bootstrap.servers"]
-        for name in (try? client.update(from: Properties(settings))) ?? []
+        let unread: [String]
+        do { unread = try client.update(from: Properties(settings)) } catch {
+            throw ConnectError(.config, error.description)
+        }
+        for name in unread
         where !known.contains(name) && !Self.otherPrefixes.contains(where: name.hasPrefix) {
             let near = known.first { EditDistance.levenshtein.between(name, $0, limit: 2) != nil }
             warnings.append(

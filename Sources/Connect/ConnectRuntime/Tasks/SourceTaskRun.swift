@@ -29,7 +29,8 @@ final class SourceTaskRun {
     var unstoredOffsets: [SourcePartition: SourceOffset] = [:]
     var isTransactionOpen = false
     var lastCommit: Duration
-    /// The records that wait for `commitRecord`, by their producer tokens. It is nil if the task does not need the calls.
+    /// The records that wait for `commitRecord`, by their producer tokens. It is nil if the task does not need the
+    /// calls.
     var unconfirmedRecords: [UInt64: SourceRecord]?
     private var knownTopics: Set<String> = []
     private var lastTopic: Identifier?

@@ -3,8 +3,8 @@ internal import ConnectAPI
 internal import Model
 internal import Ports
 
-/// A sink task's consumer, with blocking methods for the task's thread. Calls take effect in the order in which they are
-/// made.
+/// A sink task's consumer, with blocking methods for the task's thread. Calls take effect in the order in which they
+/// are made.
 final class TaskConsumer: Sendable {
     enum Event: Sendable {
         /// Fetched data, which is empty after a timeout.

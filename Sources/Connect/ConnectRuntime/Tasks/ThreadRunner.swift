@@ -6,8 +6,8 @@ internal import Platform
 internal import Ports
 internal import Telemetry
 
-/// The `JobRunner` that gives each connector and task a thread of its own, because plug-ins block. It is confined to the
-/// herder's event loop.
+/// The `JobRunner` that gives each connector and task a thread of its own, because plug-ins block. It is confined to
+/// the herder's event loop.
 final class ThreadRunner: JobRunner {
     private let worker: Worker
     private let loop: any EventLoop
@@ -21,7 +21,10 @@ final class ThreadRunner: JobRunner {
     }
 
     func pluginVersion(_ settings: JobSettings) -> String? {
-        (try? worker.plugin(for: settings)).map { $0.descriptor.version ?? workerVersion }
+        // The connector's run reports an unknown class.
+        do { return try worker.plugin(for: settings).descriptor.version ?? workerVersion } catch {
+            return nil
+        }
     }
 
     func start(_ run: RunID, _ spec: JobSpec, isPaused: Bool) {

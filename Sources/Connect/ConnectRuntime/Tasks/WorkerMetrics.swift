@@ -33,7 +33,8 @@ enum TaskCounter: String, CaseIterable {
     }
 }
 
-/// The counters and the progress of a worker's tasks. They survive restarts of a task. Tasks update them once per batch.
+/// The counters and the progress of a worker's tasks. They survive restarts of a task. Tasks update them once per
+/// batch.
 final class WorkerMetrics: Sendable {
     struct TaskMetrics {
         var counters: [TaskCounter: Int] = [:]
