@@ -27,7 +27,7 @@ struct ConnectorStatus {
                 "id": member(task, "id"), "state": member(task, "state"),
                 "workerId": member(task, "worker_id"),
                 "trace": member(task, "trace"), "retrying": member(task, "retrying"),
-                "progress": progress ?? .null,
+                "progress": progress ?? .null, "warnings": task["warnings"] ?? .array([]),
             ])
         }
         return JSONValue([
@@ -43,9 +43,10 @@ struct ConnectorStatus {
             let running = status.tasks.count { $0["state"]?.string == "RUNNING" }
             let failed = status.tasks.count { $0["state"]?.string == "FAILED" }
             let retrying = status.tasks.count { $0["retrying"] != nil }
+            let warned = status.tasks.count { $0["warnings"] != nil }
+            let counts = [(failed, "failed"), (retrying, "retrying"), (warned, "with warnings")]
             let notes =
-                (failed > 0 ? ["\(failed) failed"] : [])
-                + (retrying > 0 ? ["\(retrying) retrying"] : [])
+                counts.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
                 + status.tasks.compactMap(progress(of:)).prefix(1)
             return [
                 status.name, status.type, status.connector["state"]?.string ?? "",
@@ -55,7 +56,7 @@ struct ConnectorStatus {
         return TextTable.aligned([["NAME", "TYPE", "STATE", "RUNNING-TASKS", "DETAILS"]] + rows)
     }
 
-    /// A table with one row for the connector and each task, followed by their errors.
+    /// A table with one row for the connector and each task, followed by their errors and warnings.
     var details: [String] {
         let jobs =
             [("\(name) (\(type))", connector)]
@@ -72,7 +73,13 @@ struct ConnectorStatus {
                 job["retrying"]?.string.map { "\n\(label) is retrying: \($0)" },
             ].compactMap { $0 }
         }
+        let warnings = jobs.flatMap { label, job in
+            (job["warnings"]?.array ?? []).compactMap(\.string).map {
+                "\n\(label) has a warning: \($0)"
+            }
+        }
         return TextTable.aligned([["NAME", "STATE", "WORKER", "PROGRESS"]] + rows) + errors
+            + warnings
     }
 
     private static func progress(of task: JSONValue) -> String? {

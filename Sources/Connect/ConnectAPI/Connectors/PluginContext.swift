@@ -30,6 +30,9 @@ public protocol TaskContext: PluginContext {
 
     /// Shows the progress of a long operation in the task's status. Nil removes it.
     func reportProgress(_ progress: TaskProgress?)
+    /// Shows problems that do not stop the task in its status, replacing the previous ones. Each states a cause and a
+    /// remedy. The status holds the first 20, and 1,000 characters of each.
+    func reportWarnings(_ warnings: [String])
     /// Makes the worker commit offsets soon, without waiting for `offset.flush.interval.ms`.
     func requestCommit()
 }

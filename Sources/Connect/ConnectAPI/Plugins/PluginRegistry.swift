@@ -19,7 +19,10 @@ public struct PluginRegistry: Sendable {
     {
         let (name, candidates) = (name.trimmedAsInJava, plugins.filter { kinds.contains($0.kind) })
         if let exact = candidates.first(where: { $0.descriptor.className == name }) { return exact }
-        let matches = candidates.filter { $0.shortNames.contains(name) }
+        // A declared alias takes precedence over a name that is derived from a class name.
+        let declared = candidates.filter { $0.descriptor.aliases.contains(name) }
+        let matches =
+            declared.isEmpty ? candidates.filter { $0.shortNames.contains(name) } : declared
         if let first = matches.first, Self.classNames(of: matches).count == 1 { return first }
         let problem =
             matches.isEmpty

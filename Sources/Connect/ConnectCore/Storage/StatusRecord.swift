@@ -9,10 +9,12 @@ public struct TaskActivity: Hashable, Sendable {
     public var progress: TaskProgress?
     /// The error of the last `poll` or `put`, if the worker is going to repeat the call.
     public var retryCause: String?
+    /// The problems that do not stop the task, such as a filter that matches no table.
+    public var warnings: [String] = []
 
     public init() {}
 
-    /// The members `retrying` and `progress` of a status. Those without a value are omitted.
+    /// The members `retrying`, `progress` and `warnings` of a status. Those without a value are omitted.
     package var members: [JSONValue.Member] {
         let progress = progress.map {
             JSONValue([
@@ -20,12 +22,15 @@ public struct TaskActivity: Hashable, Sendable {
                 "total": $0.total.map { .integer($0) },
             ])
         }
-        return JSONValue(["retrying": retryCause.map(JSONValue.string), "progress": progress])
-            .members ?? []
+        return JSONValue([
+            "retrying": retryCause.map(JSONValue.string), "progress": progress,
+            "warnings": warnings.isEmpty ? nil : .array(warnings.map(JSONValue.string)),
+        ]).members ?? []
     }
 
     fileprivate init(status: JSONValue) {
         retryCause = status["retrying"]?.string
+        warnings = status["warnings"]?.array?.compactMap(\.string) ?? []
         guard let fields = status["progress"], let activity = fields["activity"]?.string,
             let completed = fields["completed"]?.number?.int64
         else { return }

@@ -145,6 +145,10 @@ final class WorkerMetrics: Sendable {
         update(job) { $0.activity.progress = progress }
     }
 
+    func setWarnings(_ warnings: [String], of job: Job) {
+        update(job) { $0.activity.warnings = warnings }
+    }
+
     func setRetryCause(_ cause: String?, of job: Job) {
         update(job) { $0.activity.retryCause = cause }
     }
