@@ -79,6 +79,11 @@ extension ClientStateMachine {
         consumer?.position(of: partition)
     }
 
+    /// Returns the ID under which a topic in use is fetched, or nil if the metadata has none.
+    package func topicID(of topic: Identifier) -> TopicID? {
+        metadata.topics[topic].flatMap { $0.id == .zero ? nil : $0.id }
+    }
+
     /// Returns the end of the readable records according to the last fetch response, or nil if it is not known yet.
     package func endOffset(of partition: TopicPartition) -> Offset? {
         guard let index = consumer?.index(of: partition), let cursor = consumer?.cursors[index]

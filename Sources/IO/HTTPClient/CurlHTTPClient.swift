@@ -14,13 +14,17 @@ public final class CurlHTTPClient: HTTPTransport {
 
     private let pool: BoundedWorkerPool
     private let idleSessionsMax: Int
+    private let needsBodies: Bool
     private let idleSessions = Mutex<[CurlSession]>([])
     private let credentials = Mutex<[TLSSettings: (value: PEMCredentials, expiry: Instant)]>([:])
 
     /// - Parameters:
     ///   - concurrencyMax: The maximum number of requests that `send` performs at the same time.
     ///   - pendingMax: The maximum number of queued and running requests. Further ones fail with `tooManyRequests`.
-    public init(concurrencyMax: Int = 8, pendingMax: Int = 1_000) {
+    ///   - needsBodies: If false, a response whose status and headers are complete is returned even if its body is
+    ///     too large, too slow or cut off. The body is then incomplete.
+    public init(concurrencyMax: Int = 8, pendingMax: Int = 1_000, needsBodies: Bool = true) {
+        self.needsBodies = needsBodies
         pool = BoundedWorkerPool(
             name: "http-client", threadsMax: concurrencyMax, pendingMax: pendingMax)
         idleSessionsMax = concurrencyMax
@@ -59,7 +63,7 @@ public final class CurlHTTPClient: HTTPTransport {
             session = try CurlSession()
         }
         defer { idleSessions.withLock { if $0.count < idleSessionsMax { $0.append(session) } } }
-        return try session.perform(request, credentials)
+        return try session.perform(request, credentials, needsBody: needsBodies)
     }
 
     private func credentials(for settings: TLSSettings) throws(HTTPClientError) -> PEMCredentials {

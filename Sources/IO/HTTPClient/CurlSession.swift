@@ -25,7 +25,7 @@ internal import Ports
     deinit { unsafe ccurl_free_session(session) }
 
     func perform(
-        _ request: HTTPClientRequest, _ credentials: PEMCredentials
+        _ request: HTTPClientRequest, _ credentials: PEMCredentials, needsBody: Bool
     ) throws(HTTPClientError) -> HTTPClientResponse {
         try Self.validate(request)
         // SAFETY: the C functions copy their arguments, and the response is copied before `ccurl_end` frees it.
@@ -45,11 +45,12 @@ internal import Ports
             tls.checksHostNames ? 1 : 0)
         let result = unsafe ccurl_perform(session)
         let outcome = unsafe ccurl_outcome(UInt32(result.outcome))
-        guard outcome == CCURL_OK else {
-            throw Self.error(outcome, unsafe String(cString: result.error), request)
-        }
         let head = unsafe [UInt8](
             UnsafeRawBufferPointer(start: result.head, count: result.head_size))
+        let hasFinalHead = unsafe result.status >= 200 && head.suffix(4) == [13, 10, 13, 10]
+        guard outcome == CCURL_OK || (hasFinalHead && !needsBody) else {
+            throw Self.error(outcome, unsafe String(cString: result.error), request)
+        }
         let body = unsafe SharedBytes(
             copying: UnsafeRawBufferPointer(start: result.body, count: result.body_size))
         return HTTPClientResponse(

@@ -199,7 +199,9 @@ struct ccurl_response ccurl_perform(ccurl_session *session) {
     SET(session, CURLOPT_HTTPHEADER, session->headers);
     CURLcode code = session->setup_error ? session->setup_error : dl_curl_easy_perform(session->handle);
     long status = 0;
-    if (code == CURLE_OK) code = dl_curl_easy_getinfo(session->handle, CURLINFO_RESPONSE_CODE, &status);
+    // The status is also known if the transfer failed within the body. It remains 0 if there was no response.
+    CURLcode status_code = dl_curl_easy_getinfo(session->handle, CURLINFO_RESPONSE_CODE, &status);
+    if (code == CURLE_OK) code = status_code;
     return (struct ccurl_response){
         .outcome = outcome(session, code),
         .status = status,

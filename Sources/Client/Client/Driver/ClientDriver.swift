@@ -150,6 +150,9 @@ extension ClientDriver {
         core.position(of: partition)
     }
 
+    /// Returns the ID under which a topic in use is fetched, or nil if the metadata has none.
+    package func topicID(of topic: Identifier) -> TopicID? { core.topicID(of: topic) }
+
     /// Returns the end of the readable records according to the last fetch response, or nil if it is not known yet.
     package func endOffset(of partition: TopicPartition) -> Offset? {
         core.endOffset(of: partition)

@@ -48,6 +48,18 @@ package final class TaskConsumer: Sendable {
             .value("read its position", nil)
     }
 
+    /// Returns the IDs under which these topics are fetched now. A topic whose ID is not known is left out.
+    package func topicIDs(of topics: [Identifier]) throws(ConnectError) -> [Identifier: TopicID] {
+        try poller.promise(of: [Identifier: TopicID].self) { poller, done in
+            done(topics.reduce(into: [:]) { $0[$1] = poller.driver.topicID(of: $1) })
+        }.value("read its metadata", nil)
+    }
+
+    /// Moves to the first record of a partition, and discards the data that was already fetched from it.
+    package func seekToBeginning(of partition: TopicPartition) {
+        poller.post { _ = $0.driver.seek(partition, to: .reset(.earliest)) }
+    }
+
     /// Returns the next event. With `takesRecords` false, the poll only keeps the group membership going.
     package func poll(for timeout: Duration, takesRecords: Bool, _ interruption: Interruption)
         throws(ConnectError) -> Event
