@@ -15,7 +15,8 @@ public struct HTTPRequest: Sendable {
     /// The client's IP address.
     public let peer: String
 
-    /// Returns nil if `target` does not start with `/`, has a malformed escape, or does not decode to UTF-8.
+    /// Returns nil if `target` does not start with `/`, has a malformed escape, or does not decode to UTF-8. Also
+    /// returns nil if the request's text exceeds a `UnicodeNormalizationBudget`, because handlers compare and hash it.
     public init?(
         method: String, target: String, headers: [HTTPHeaderField] = [], body: SharedBytes = .empty,
         peer: String = ""
@@ -36,6 +37,11 @@ public struct HTTPRequest: Sendable {
             else { return nil }
             query.append((name, value))
         }
+        var budget = UnicodeNormalizationBudget()
+        let texts = [method] + segments + query.flatMap { [$0.name, $0.value] }
+        guard texts.allSatisfy({ budget.charge($0) }),
+            headers.allSatisfy({ budget.charge($0.name) && budget.charge($0.value) })
+        else { return nil }
         (self.method, self.target, self.segments, self.query) = (method, target, segments, query)
         (self.headers, self.body, self.peer) = (headers, body, peer)
     }

@@ -33,6 +33,11 @@ internal import Ports
     private var body: [UInt8] = []
     /// The bytes of the current request that count towards `bufferedBytesMax`.
     private var reservedBytes = 0
+    /// The size of the response body that the library is sending.
+    private(set) var unsentBytes = 0
+    /// The time since which the connection has waited for its client to send a request or to read a response. It is nil
+    /// while a handler or a stream is running, and after `disconnect`.
+    private(set) var waitingSince: Instant?
     private var requestCount = 0
     private var isSuspended = false
     private var deadline: TimerID?
@@ -85,14 +90,19 @@ internal import Ports
         if daemon.requiresClientCertificate, unsafe chttpd_is_peer_verified(handle) == 0 {
             return rejection(403, "This server requires a trusted client certificate.")
         }
-        let length = headers.first { $0.name.lowercased() == "content-length" }?.value ?? "0"
+        // The names are compared as bytes, because `HTTPRequest` has not yet limited their normalization cost.
+        let field = headers.first { $0.name.lowercased().utf8.elementsEqual("content-length".utf8) }
+        let length = field?.value ?? "0"
         return Int(length) ?? .max > daemon.limits.bodyBytesMax ? bodyTooLarge() : nil
     }
 
     private func append(_ part: UnsafeRawBufferPointer) {
-        if part.count > daemon.limits.bodyBytesMax - body.count {
+        let limits = daemon.limits
+        let isSmall =
+            body.count + part.count <= limits.bufferedBytesMax / max(1, limits.connectionsMax)
+        if part.count > limits.bodyBytesMax - body.count {
             state = .responding(bodyTooLarge())
-        } else if part.count > daemon.limits.bufferedBytesMax - daemon.bufferedBytes {
+        } else if !isSmall, part.count > limits.bufferedBytesMax - daemon.bufferedBytes {
             state = .responding(
                 rejection(503, "The server has too many large requests. Retry later."))
         } else {
@@ -108,7 +118,7 @@ internal import Ports
         let request = HTTPRequest(
             method: method, target: target, headers: headers, body: SharedBytes(body), peer: peer)
         body = []
-        guard let request else { return queue(rejection(400, "The URL is malformed.")) }
+        guard let request else { return queue(rejection(400, "The URL or a header is malformed.")) }
         state = .handling
         suspend()
         let (connection, number) = (LoopBound(self, on: daemon.loop), requestCount)
@@ -158,6 +168,8 @@ internal import Ports
             return false
         }
         state = .sending
+        unsentBytes = response.bytes?.count ?? 0
+        daemon.limitUnsentBytes(sparing: self)
         if case .stream(let start) = response.body { startStream(start) }
         return true
     }
@@ -216,7 +228,7 @@ internal import Ports
     private func endRequest() {
         if case .streaming(let writer) = state { writer.fail() }
         releaseBody()
-        headers = []
+        (headers, unsentBytes) = ([], 0)
         requestCount += 1
     }
 
@@ -227,7 +239,15 @@ internal import Ports
     }
 
     private func startClientDeadline() {
-        setDeadline(after: daemon.limits.clientTimeout) { unsafe chttpd_disconnect($0.handle) }
+        setDeadline(after: daemon.limits.clientTimeout) { $0.disconnect() }
+        waitingSince = daemon.loop.now
+    }
+
+    /// Shuts the socket down. The library then closes the connection and frees its response.
+    func disconnect() {
+        cancelDeadline()
+        unsentBytes = 0
+        unsafe chttpd_disconnect(handle)
     }
 
     private func setDeadline(after delay: Duration, _ expire: @escaping (HTTPConnection) -> Void) {
@@ -238,6 +258,7 @@ internal import Ports
     }
 
     private func cancelDeadline() {
+        waitingSince = nil
         if let deadline = deadline.take() { daemon.loop.cancelTimer(deadline) }
     }
 }

@@ -76,7 +76,7 @@ internal import Ports
             opened: { context, handle in
                 let daemon = unsafe Unmanaged<HTTPDaemon>.fromOpaque(context!).takeUnretainedValue()
                 let connection = unsafe HTTPConnection(handle!, of: daemon)
-                daemon.connections[ObjectIdentifier(connection)] = connection
+                daemon.add(connection)
                 return unsafe Unmanaged.passUnretained(connection).toOpaque()
             },
             began: { unsafe HTTPConnection.from($0).began(target: String(cString: $1!)) },
@@ -106,6 +106,41 @@ internal import Ports
             onRejected("", "the connection was closed, or the server has too many connections")
         }
         run()
+    }
+
+    /// Registers a new connection. Once seven eighths of the limit are in use, each new connection replaces the one
+    /// that has waited longest for its client, so that idle and slow clients cannot keep others out.
+    private func add(_ connection: HTTPConnection) {
+        if connections.count >= limits.connectionsMax - limits.connectionsMax / 8 {
+            longestWaiting { _ in true }?.disconnect()
+        }
+        connections[ObjectIdentifier(connection)] = connection
+    }
+
+    /// Disconnects the clients that have taken longest to read a response, until `unsentBytesMax` holds again.
+    func limitUnsentBytes(sparing newest: HTTPConnection) {
+        // Small responses are bounded by the number of connections, and do not pay for the search.
+        guard newest.unsentBytes > limits.unsentBytesMax / max(1, limits.connectionsMax) else {
+            return
+        }
+        var total = connections.values.reduce(0) { $0 + $1.unsentBytes }
+        while total > limits.unsentBytesMax,
+            let slowest = longestWaiting(where: { $0 !== newest && $0.unsentBytes > 0 })
+        {
+            total -= slowest.unsentBytes
+            slowest.disconnect()
+        }
+    }
+
+    private func longestWaiting(where isCandidate: (HTTPConnection) -> Bool) -> HTTPConnection? {
+        var longest: (connection: HTTPConnection, since: Instant)?
+        for connection in connections.values where isCandidate(connection) {
+            guard let since = connection.waitingSince, since <= longest?.since ?? since else {
+                continue
+            }
+            longest = (connection, since)
+        }
+        return longest?.connection
     }
 
     func ready(_ readiness: Readiness) { run() }

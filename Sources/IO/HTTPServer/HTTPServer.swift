@@ -12,8 +12,11 @@ public final class HTTPServer: Sendable {
         /// The approximate maximum size in bytes of the request line and the headers.
         public var headerBytesMax = 32 << 10
         public var bodyBytesMax = 4 << 20
-        /// The maximum total size in bytes of the bodies of all current requests.
+        /// The maximum total size in bytes of the bodies of all current requests. A body that is smaller than one
+        /// connection's share of this limit is always accepted.
         public var bufferedBytesMax = 64 << 20
+        /// The maximum total size in bytes of the responses that clients have not yet read, unless there is only one.
+        public var unsentBytesMax = 256 << 20
         /// The maximum number of unsent bytes of one streamed response.
         public var streamBytesMax = 4 << 20
         /// The time that a client has to send a whole request, and to read a whole response that is not streamed.

@@ -77,6 +77,22 @@ struct HTTPServerTests {
         #expect(waiting.readToEnd().contains(" 200 "))
     }
 
+    @Test func `unread responses beyond the limit disconnect the slowest client`() throws {
+        // The body is larger than the kernel's socket buffers.
+        let body = SharedBytes([UInt8](repeating: 1, count: 24 << 20))
+        let server = try serve(
+            { $0.unsentBytesMax = 50 << 20 },
+            handler: { $1(HTTPResponse(status: 200, body: .bytes(body))) })
+        defer { server.stop() }
+        let clients = (0..<3).map { _ in
+            let client = RawClient(port: server.port)
+            client.send("GET / HTTP/1.0\r\n\r\n")
+            _ = client.read(until: " 200 ")
+            return client
+        }
+        #expect(clients.map { $0.countToEnd() > body.count - 4_096 } == [false, true, true])
+    }
+
     @Test func `a handler that never responds causes a 503 response`() throws {
         let server = try serve({ $0.handlerTimeout = .milliseconds(50) }, handler: { _, _ in })
         defer { server.stop() }
@@ -146,6 +162,15 @@ private final class RawClient {
     }
 
     func readToEnd() -> String { read(until: "\0") }
+
+    /// Discards the rest of the input, and returns its size.
+    func countToEnd() -> Int {
+        var (total, buffer) = (0, [UInt8](repeating: 0, count: 65_536))
+        while case let count = unsafe recv(descriptor, &buffer, 65_536, 0), count > 0 {
+            total += count
+        }
+        return total
+    }
 
     func read(until marker: String) -> String {
         var text = ""
