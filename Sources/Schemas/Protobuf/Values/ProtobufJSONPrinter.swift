@@ -17,7 +17,8 @@ struct ProtobufJSONPrinter {
         try codec.budget.spend(message.fields.count)
         var members: [JSONValue.Member] = []
         for field in message.fields where fields[field.number] != nil || !field.hasPresence {
-            try codec.budget.spend(field.jsonName.utf8.count)
+            // A member occupies memory even if its name is short.
+            try codec.budget.spend(field.jsonName.utf8.count + 8)
             members.append(
                 .init(
                     name: field.jsonName,
