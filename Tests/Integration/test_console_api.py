@@ -118,14 +118,14 @@ class Records(SingleNodeCase):
         self.assertIn("10001 headers", page["warnings"][0])
 
     def test_exports_contain_whole_records_and_no_spreadsheet_formula(self):
-        texts = ['=1+1', 'a,"b"\r\nc', "x" * 70_000]
-        self.fill("exported", 3, value=texts.__getitem__)
+        texts = ['=1+1', 'a,"b"\r\nc', "x" * 70_000, ' @a;"=b\n+c-d']
+        self.fill("exported", 4, value=texts.__getitem__)
         target = "/api/records/export?topic=exported&from=earliest&format="
         lines = self.console.send("GET", target + "jsonl")[1].splitlines()
         self.assertEqual([json.loads(line)["value"] for line in lines], texts)
         self.assertIn("attachment", self.console.headers["Content-Disposition"])
         rows = csv.DictReader(io.StringIO(self.console.send("GET", target + "csv")[1].decode(), newline=""))
-        self.assertEqual([row["value"] for row in rows], ["'=1+1", *texts[1:]])
+        self.assertEqual([row["value"] for row in rows], ["'=1+1", *texts[1:3], " '@a;\"'=b\n'+c-d"])
 
     def test_an_open_transaction_is_listed_and_its_records_are_hidden_after_the_abort(self):
         self.fill("ledger", 1)

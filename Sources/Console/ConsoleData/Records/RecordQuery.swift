@@ -24,9 +24,9 @@ package struct RecordQuery: Sendable {
     package var key, header, value: BytePattern?
     /// The maximum number of records to return.
     package var limit = 50
-    /// The read ends once the returned records have this many bytes.
+    /// The read ends once the returned records have this many bytes. Their decoded forms may have twice as many.
     package var returnedBytesMax = 8 << 20
-    /// The read ends once it has scanned this many decompressed bytes.
+    /// The read ends once it has scanned this many decompressed or decoded bytes.
     package var scannedBytesMax = 16 << 20
     package var timeLimit = Duration.seconds(2)
 
@@ -41,6 +41,13 @@ package enum DecodedData: Sendable {
     case json(String, schemaID: Int32?, schemaType: String, name: String?)
     /// The data starts with a schema ID, but could not be decoded.
     case failure(String)
+
+    var size: Int {
+        switch self {
+        case .json(let text, _, _, let name): text.utf8.count + (name?.utf8.count ?? 0)
+        case .failure(let cause): cause.utf8.count
+        }
+    }
 }
 
 /// A function that decodes a key or value. It returns nil if the data does not name a schema.
@@ -54,9 +61,16 @@ package struct FoundRecord: Sendable {
     package var decodedKey: DecodedData?
     package var decodedValue: DecodedData?
 
-    var size: Int {
+    /// The size in bytes of the key, the value, the headers and the decoded forms.
+    package var size: Int {
         (record.key?.count ?? 0) + (record.value?.count ?? 0) + record.headerBytes.count
+            + decodedSize
     }
+
+    var decodedSize: Int { (decodedKey?.size ?? 0) + (decodedValue?.size ?? 0) }
+
+    /// The approximate memory in bytes that the record occupies, which is considerable even if it is empty.
+    var memorySize: Int { size + MemoryLayout<Self>.stride }
 }
 
 /// The result of one bounded read.

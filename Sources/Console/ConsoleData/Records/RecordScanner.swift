@@ -19,6 +19,8 @@ internal import WireMessages
     private static let warningsMax = 10
     /// A compressed record of 32 KiB can contain 16 million headers, which need gigabytes of memory once decoded.
     private static let headersMax = 10_000
+    /// The time for decoding the returned records with their schemas, in addition to the query's time limit.
+    private static let decodingTime = Duration.seconds(8)
 
     /// The matches of one partition in one round.
     private struct Candidates {
@@ -26,6 +28,8 @@ internal import WireMessages
         var records: ArraySlice<FoundRecord> = []
         /// The offset after the last scanned record.
         var next: Int64
+        /// The total size of `records`.
+        var bytes = 0
     }
 
     private let query: RecordQuery
@@ -38,6 +42,9 @@ internal import WireMessages
     private var ends: [Int64?] = []
     private var page = RecordPage()
     private var returnedBytes = 0
+    /// The memory of the candidates in the current round.
+    private var candidateBytes = 0
+    private var hasOmittedOlderRecords = false
 
     private init(_ query: RecordQuery, _ fetcher: PartitionFetcher, _ decode: SchemaDecoding?) {
         (self.query, self.fetcher, self.decode) = (query, fetcher, decode)
@@ -64,7 +71,11 @@ internal import WireMessages
     }
 
     private var hasBudget: Bool {
-        page.scannedBytes < query.scannedBytesMax && SystemClock.monotonic() < deadline
+        hasByteBudget && SystemClock.monotonic() < deadline
+    }
+
+    private var hasByteBudget: Bool {
+        page.scannedBytes < query.scannedBytesMax && candidateBytes < 2 * query.returnedBytesMax
     }
 
     private func run() async throws(ClientError) -> RecordPage {
@@ -74,10 +85,28 @@ internal import WireMessages
         for case (let position?, let end?) in zip(page.cursor, ends) {
             page.remaining = page.remaining.addingSaturating(max(0, end - position))
         }
-        for index in page.records.indices {
-            page.records[index] = await decoding(page.records[index], key: true, value: true)
+        if hasOmittedOlderRecords, page.records.count < query.limit {
+            warn("Older records were omitted, because the records are too large.")
         }
+        await decodePage()
         return page
+    }
+
+    /// Decodes the returned records. A value of a few bytes can decode to megabytes, so the total is limited.
+    private func decodePage() async {
+        guard decode != nil else { return }
+        let deadline = SystemClock.monotonic() + Self.decodingTime
+        var decodedBytes = 0
+        for index in page.records.indices {
+            guard decodedBytes < 2 * query.returnedBytesMax, SystemClock.monotonic() < deadline
+            else {
+                return warn(
+                    "Some records were not decoded with their schemas, because that reached a size "
+                        + "or time limit. Request fewer records.")
+            }
+            page.records[index] = await decoding(page.records[index], key: true, value: true)
+            decodedBytes += page.records[index].decodedSize
+        }
     }
 
     private func offsets(_ spec: OffsetSpec) async -> [Int64?] {
@@ -148,6 +177,7 @@ internal import WireMessages
         }
         let before = page.cursor
         merge(all)
+        candidateBytes = 0
         return page.cursor != before
     }
 
@@ -180,13 +210,14 @@ internal import WireMessages
                 guard record.offset.rawValue >= found.next else { continue }
                 page.scannedCount += 1
                 if let match = await matching(record, in: partitions[found.index]) {
-                    found.records.append(match)
+                    add(match, to: &found)
                 }
                 found.next = record.offset.rawValue.addingSaturating(1)
-                if found.records.count > query.limit { found.records.removeFirst() }
                 let isEnough =
                     !keepsNewest && page.records.count + found.records.count >= query.limit
-                if isEnough || (page.scannedCount % 64 == 0 && !hasBudget) { return false }
+                // Reading the clock costs more than scanning a record, unless the search decodes the record.
+                let readsClock = page.scannedCount % 64 == 0 || (decode != nil && query.isSearch)
+                if isEnough || !(readsClock ? hasBudget : hasByteBudget) { return false }
             }
         } catch {
             page.scannedBytes += PartitionFetcher.batchBytesMax
@@ -195,6 +226,23 @@ internal import WireMessages
                     + "\(partitions[found.index]) was skipped: \(error).")
         }
         return true
+    }
+
+    /// Adds a match. A query for the newest records then discards the partition's oldest ones that exceed its limits.
+    private func add(_ match: FoundRecord, to found: inout Candidates) {
+        found.records.append(match)
+        found.bytes += match.size
+        candidateBytes += match.memorySize
+        while keepsNewest, exceedsLimits(count: found.records.count, bytes: found.bytes) {
+            let oldest = found.records.removeFirst()
+            found.bytes -= oldest.size
+            candidateBytes -= oldest.memorySize
+            hasOmittedOlderRecords = true
+        }
+    }
+
+    private func exceedsLimits(count: Int, bytes: Int) -> Bool {
+        count > query.limit || (count > 1 && bytes > query.returnedBytesMax)
     }
 
     private func matching(_ record: Record, in partition: Int32) async -> FoundRecord? {
@@ -212,6 +260,7 @@ internal import WireMessages
         }
         if decode != nil, query.key != nil || query.value != nil {
             found = await decoding(found, key: query.key != nil, value: query.value != nil)
+            page.scannedBytes += found.decodedSize
         }
         func matches(_ pattern: BytePattern?, _ data: SharedBytes?, _ decoded: DecodedData?) -> Bool
         {
@@ -263,6 +312,11 @@ internal import WireMessages
         }
         guard keepsNewest else { return }
         if partitions.count > 1 { page.records.sort { $0.record.timestamp < $1.record.timestamp } }
-        page.records.removeFirst(max(0, page.records.count - query.limit))
+        var omitted = 0
+        while exceedsLimits(count: page.records.count - omitted, bytes: returnedBytes) {
+            returnedBytes -= page.records[omitted].size
+            (omitted, hasOmittedOlderRecords) = (omitted + 1, true)
+        }
+        page.records.removeFirst(omitted)
     }
 }

@@ -52,6 +52,10 @@ extension Call {
 
     func schema() async throws -> JSONValue {
         let (registry, subject) = (try registry(), try parameters.text("subject"))
+        // A URL cannot contain these names as a path segment.
+        guard !["", ".", ".."].contains(subject) else {
+            throw parameters.invalid("subject", "a subject's name")
+        }
         guard Self.shows(subject, try await view.topology.value()) else {
             throw APIError(
                 .forbidden,

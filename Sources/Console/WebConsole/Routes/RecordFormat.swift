@@ -14,12 +14,19 @@ enum RecordFormat {
     static let exportBytesMax = 32 << 20
     private static let shownBytesMax = 64 << 10
     private static let shownHeadersMax = 100
+    /// The limit on the shown names and values of all headers of one record.
+    private static let shownHeaderBytesMax = 1 << 20
+    /// The size above which an export omits a record. Escaping can make its text six times as large.
+    private static let exportedRecordBytesMax = 8 << 20
 
     @ScanActor static func summaries(of records: [FoundRecord]) -> [JSONValue] {
         records.map { found in
-            let headers = found.record.headers.prefix(shownHeadersMax).map { header in
+            let shown = found.record.headers.prefix(shownHeadersMax)
+            let limit = min(shownBytesMax, shownHeaderBytesMax / max(1, 2 * shown.count))
+            let headers = shown.map { header in
                 object([
-                    "name": name(of: header), "value": header.value.map { summary(of: $0, nil) },
+                    "name": name(of: header, bytesMax: limit),
+                    "value": header.value.map { summary(of: $0, nil, bytesMax: limit) },
                 ])
             }
             return object([
@@ -32,14 +39,16 @@ enum RecordFormat {
         }
     }
 
-    private static func name(of header: RecordHeader) -> String {
-        String(decoding: header.key[0..<min(header.key.count, shownBytesMax)].array, as: UTF8.self)
+    private static func name(of header: RecordHeader, bytesMax: Int = shownBytesMax) -> String {
+        String(decoding: header.key[0..<min(header.key.count, bytesMax)].array, as: UTF8.self)
     }
 
-    private static func summary(of data: SharedBytes, _ decoded: DecodedData?) -> JSONValue {
-        var count = min(data.count, shownBytesMax)
+    private static func summary(
+        of data: SharedBytes, _ decoded: DecodedData?, bytesMax: Int = shownBytesMax
+    ) -> JSONValue {
+        var count = min(data.count, bytesMax)
         // Do not cut a UTF-8 sequence, which has at most three continuation bytes.
-        while count < data.count, count > shownBytesMax - 3, data[count] & 0xC0 == 0x80 {
+        while count < data.count, count > bytesMax - 3, data[count] & 0xC0 == 0x80 {
             count -= 1
         }
         let text = data[0..<count].utf8
@@ -80,11 +89,13 @@ enum RecordFormat {
         }
     }
 
-    /// Returns the file's contents and the number of records in it, which is less than all if they exceed the limit.
+    /// Returns the file's contents and the number of records in it, which is less than all if they exceed a limit.
     @ScanActor func export(_ records: [FoundRecord]) -> (text: String, count: Int) {
         var text = self == .csv ? "partition,offset,timestamp,key,value,headers\r\n" : ""
-        for (index, found) in records.enumerated() {
-            guard text.utf8.count < Self.exportBytesMax else { return (text, index) }
+        var count = 0
+        for found in records where found.size <= Self.exportedRecordBytesMax {
+            guard text.utf8.count < Self.exportBytesMax else { break }
+            count += 1
             let record = found.record
             let headers = record.headers.map {
                 object(["name": Self.name(of: $0), "value": Self.exported($0.value, nil)])
@@ -102,7 +113,7 @@ enum RecordFormat {
                 ? row.map { Self.cell($1) }.joined(separator: ",") + "\r\n"
                 : object(entries: row).text() + "\n"
         }
-        return (text, records.count)
+        return (text, count)
     }
 
     private static func exported(_ data: SharedBytes?, _ decoded: DecodedData?) -> JSONValue {
@@ -115,11 +126,6 @@ enum RecordFormat {
         if value == .null { return "" }
         if let number = value.number { return number.text }
         let text = value.string ?? value["base64"]?.string.map { "base64:" + $0 } ?? value.text()
-        // A spreadsheet would evaluate a cell that starts with one of these characters as a formula.
-        let isFormula = text.utf8.first.map("=+-@\t\r".utf8.contains) == true
-        let quote = UInt8(ascii: "\"")
-        let escaped = text.utf8.split(separator: quote, omittingEmptySubsequences: false)
-            .map { String(decoding: $0, as: UTF8.self) }.joined(separator: "\"\"")
-        return "\"\(isFormula ? "'" : "")\(escaped)\""
+        return CSVField.quoted(text)
     }
 }

@@ -80,6 +80,9 @@ final class RegistryConnection: Sendable {
 @ScanActor private final class TopicDecoder {
     private static let failuresMax = 10
     private static let lookUpsMax = 200
+    /// The limits on one key or value. A decoder needs up to several hundred bytes of memory for each byte of input.
+    private static let encodedBytesMax = 256 << 10
+    private static let decodedBytesMax = 4 << 20
 
     private let registry: RegistryConnection
     private let topic: Identifier
@@ -99,6 +102,9 @@ final class RegistryConnection: Sendable {
         else {
             return nil
         }
+        guard data.count <= Self.encodedBytesMax else {
+            return .failure("The data is too large to decode. The limit is 256 KiB.")
+        }
         do {
             let (identifier, payload) = try SchemaFraming.split(data.array, header: header?.array)
             let schema = try await schema(
@@ -106,10 +112,12 @@ final class RegistryConnection: Sendable {
             ).get()
             var id: Int32?
             if case .id(let number) = identifier { id = number }
+            let text = try schema.decode(payload: payload).text()
+            guard text.utf8.count <= Self.decodedBytesMax else {
+                return .failure("The decoded value is too large. The limit is 4 MiB.")
+            }
             return .json(
-                try schema.decode(payload: payload).text(), schemaID: id,
-                schemaType: schema.type.rawValue,
-                name: schema.fullName)
+                text, schemaID: id, schemaType: schema.type.rawValue, name: schema.fullName)
         } catch {
             return .failure(APIError(error).message)
         }
