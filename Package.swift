@@ -494,7 +494,7 @@ let server: [Target] = [
             "Bytes", "Model", "Ports", "InternalRecords", "Records", "Configuration", "Telemetry",
             "Raft", "Metadata", "Controller", "Replication", "LogStorage", "ServerCore",
             "KRaftServer", "LogManager", "RequestPipeline", "Replicas", "ClusterMembership",
-            "RequestDispatch", "KafkaAPIs", "NodeMetrics", "ClusterHistory",
+            "RequestDispatch", "KafkaAPIs", "NodeMetrics", "ClusterHistory", "HTTPRouting",
         ], optimize: .buildTime),
 ]
 

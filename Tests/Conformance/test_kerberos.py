@@ -1,5 +1,6 @@
 """Tests SASL/GSSAPI against a real KDC: between nodes, and with the Java client, librdkafka and Martlet's tools."""
 
+import json
 import os
 import re
 import subprocess
@@ -12,6 +13,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 import java_client  # noqa: E402
 import kdc  # noqa: E402
 from cluster import BINARY, Cluster  # noqa: E402
+from console_client import ConsoleClient, code  # noqa: E402
+from databases import eventually  # noqa: E402
 from logins import sasl_exchange  # noqa: E402
 
 PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Programs", "java")
@@ -189,6 +192,40 @@ class Kerberos(unittest.TestCase):
                                   env=self.kdc.environment)
             self.assertEqual(done.returncode, 1)
             self.assertIn("Check keyTab and principal", done.stderr)
+
+
+@unittest.skipIf(kdc.missing_prerequisite(), kdc.missing_prerequisite())
+class WebConsole(unittest.TestCase):
+    def test_the_console_explains_how_to_enable_delegation_tokens_and_then_logs_their_owner_in(self):
+        cluster = self.enterContext(KerberosCluster(
+            1, super_users="User:kafka;User:ann",
+            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer"))
+        cluster.kdc.add("ann")
+        cluster.kdc.start()
+        node, console = cluster.start(120).nodes[1], ConsoleClient(cluster.http_port(1))
+        self.assertRegex(console.session()["notice"], "only Kerberos.*SCRAM-SHA-512.*delegation.token.secret.key")
+        self.assertEqual(code(console.try_get("topics")), "unavailable")
+
+        node.kill()
+        node.write_config(**{"listener.name.sasl.sasl.enabled.mechanisms": "GSSAPI,SCRAM-SHA-512",
+                             "delegation.token.secret.key": "secret"})
+        node.start()
+        node.wait_ready(120)
+        self.assertEqual(console.session()["mechanisms"], ["DELEGATION_TOKEN", "SCRAM-SHA-512"])
+
+        def tokens(*arguments):
+            done = cluster.tool(cluster.kdc.jaas("ann"), "delegation-tokens", *arguments)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            return done.stdout
+
+        tokens("--create", "--max-life-time-period", "-1")
+        [token] = eventually(lambda: json.loads(tokens("--describe", "--json"))["tokens"], "the token")
+        login = {"mechanism": "DELEGATION_TOKEN", "username": token["tokenId"]}
+        self.assertEqual(code(console.try_post("login", **login, password="guess")), "login_failed")
+        console.log_in(**login, password=token["hmac"]).create_topic("t")
+        self.assertEqual(console.session()["user"], "ann")
+        tokens("--expire", "--expiry-time-period", "-1", "--hmac", token["hmac"])
+        eventually(lambda: code(console.try_get("topics")) == "login_required", "the session to end", timeout=90)
 
 
 if __name__ == "__main__":

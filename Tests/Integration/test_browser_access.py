@@ -1,6 +1,7 @@
 """The web console's login, its use of the user's ACLs, and its read-only mode."""
 
 from browser import BrowserTestCase
+from certificates import encrypt
 from cluster import Cluster
 from console_data import SINGLE_NODE, commit, produce
 from logins import PASSWORDS, LoginCluster
@@ -101,3 +102,16 @@ class ReadOnly(BrowserTestCase):
         browser.click("Preview")
         browser.row("new offsets", {"Current": "1", "New": "0"})
         self.assertIsNone(browser.find("Reset offsets", "dialog button"))
+
+
+class CertificateLogin(BrowserTestCase):
+    def test_a_certificate_and_its_key_in_two_files_log_in(self):
+        browser, cluster = self.browser, self.enterContext(Cluster(1))
+        certificates = encrypt(cluster)
+        self.open(cluster.start(120))
+        browser.element("input[type=file]").send_keys(certificates.path("admin.crt"))
+        browser.click("Log in")
+        browser.shows("must contain a PEM certificate and its private key")
+        browser.element("input[type=file]").send_keys(certificates.path("admin.key"))
+        browser.click("Log in")
+        browser.shows("CN=admin", ".account")

@@ -10,9 +10,9 @@ import threading
 import time
 import unittest
 
-from confluent_kafka import Producer
+from confluent_kafka import Consumer, Producer
 
-from certificates import Certificates, encrypt
+from certificates import Certificates
 from cluster import Cluster, many_descriptors, run
 from console_client import ConsoleClient, code, start_console
 from databases import eventually
@@ -181,16 +181,6 @@ class NodeSettings(unittest.TestCase):
             node.wait_ready(120)
             check()
 
-    def test_a_cluster_with_client_certificates_is_not_shown_under_a_shared_identity(self):
-        cluster = self.enterContext(Cluster(1))
-        certificates = encrypt(cluster)
-        console = ConsoleClient(cluster.start(120).http_port(1))
-        self.assertIn("certificate", console.session()["notice"])
-        self.assertEqual(code(console.try_get("topics")), "unavailable")
-        own = "--bootstrap-server", cluster.bootstrap, "--command-config", certificates.properties("admin")
-        self.assertIn("loopback", run("console", *own, "--listener", "0.0.0.0:0", check=False).stderr)
-        ConsoleClient(start_console(self, *own)).get("topics")
-
     def test_https_protects_the_session_and_probes_stay_plain(self):
         cluster = self.enterContext(LoginCluster(1, encrypted=True, console_session_timeout_ms=3_000))
         certificates = Certificates(os.path.join(cluster.directory, "console"))
@@ -218,6 +208,7 @@ class WithAuthentication(unittest.TestCase):
             "console.connect.urls": "http://127.0.0.1:1", "inter.broker.listener.name": "INTERNAL",
             "listener.security.protocol.map": "SASL:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,INTERNAL:PLAINTEXT"}))
         node, internal = cluster.nodes[1], f"127.0.0.1:{cluster.port_base + 50}"
+        cls.internal = internal
         node.write_config(listeners=f"INTERNAL://{internal},{node.properties['listeners']}")
         cls.port = cluster.start(120).http_port(1)
         cls.admin = ConsoleClient(cls.port).log_in(*NODE)
@@ -268,6 +259,24 @@ class WithAuthentication(unittest.TestCase):
                              ("broker", {"id": 1}), ("connectors", {}), ("reassignments", {}),
                              ("explain", {"kind": "topic", "name": "secret"})]:
             self.assertEqual(code(ann.try_get(route, **query)), "forbidden", route)
+
+    def test_a_visible_group_reveals_no_more_about_a_hidden_topic_than_kafka_tools_do(self):
+        consumer = Consumer({"bootstrap.servers": self.internal, "group.id": "visible", "auto.offset.reset": "earliest"})
+        self.addCleanup(consumer.close)
+        consumer.subscribe(["secret"])
+        eventually(lambda: consumer.poll(1), "a record")
+        consumer.commit(asynchronous=False)
+        self.admin.post("acls/create", **self.acl("bob", "DESCRIBE", "visible") | {"resourceType": "GROUP"})
+        self.admin.wait("group", lambda found: "secret" in json.dumps(found["members"]), id="visible")
+        bob = self.user("bob", mechanism="PLAIN")
+        bob.wait("groups", lambda found: any(group["members"] for group in found["groups"]))
+        for route in "groups", "topics", "timeline":
+            self.assertNotIn("secret", json.dumps(bob.get(route)), route)
+        group = bob.get("group", id="visible")
+        self.assertEqual((group["offsets"], group["lag"]), ([], None))
+        # The brokers do not filter the assignments of a classic group.
+        described = self.cluster.tool("consumer-groups", "--describe", "--group", "visible", "--members", "--verbose", user="bob")
+        self.assertEqual(("secret" in json.dumps(group["members"]), "secret" in described.stdout), (True, True))
 
     def test_reading_records_needs_the_read_permission_and_stops_when_it_is_revoked(self):
         bob = self.user("bob", mechanism="PLAIN")

@@ -15,19 +15,19 @@ internal import TextFormats
 /// Handles the requests below `/api`. It authenticates each request, applies the checks that its route declares, runs
 /// the route, and writes the audit log.
 final class ConsoleAPI: Sendable {
-    /// The maximum numbers of requests that wait for the cluster, and of those among them that read records.
-    private static let requestsMax = 64
-    private static let scansMax = 8
-    /// The members of a request that the audit log omits, because they contain secrets or record data.
-    private static let unloggedParameters: Set = ["password", "key", "value", "headers", "confirm"]
+    /// The time for which a browser keeps its device token. See `LoginThrottle`.
+    private static let deviceCookieSeconds = 90 * 86_400
+
+    private enum Cookie: String { case session, device }
 
     private let settings: ConsoleSettings
     private let log: Log
     private let thread: ClientThread
     private let sessions: SessionStore
     private let access: Cached<ClusterAccess>
-    private let http = CurlHTTPClient(concurrencyMax: 4, pendingMax: requestsMax)
-    private let inFlight = Mutex((requests: 0, scans: 0))
+    private let http = CurlHTTPClient(
+        concurrencyMax: 4, pendingMax: RequestLimiter.Kind.ordinary.concurrencyMax)
+    private let limiter = Mutex(RequestLimiter())
 
     init(_ settings: ConsoleSettings, log: Log) throws(ClientSetupError) {
         (self.settings, self.log) = (settings, log)
@@ -40,7 +40,7 @@ final class ConsoleAPI: Sendable {
             transport: LocalTransport(
                 base.transport, localAddresses: settings.node?.localAddresses ?? [:]),
             entropy: base.entropy, identityProvider: base.identityProvider)
-        sessions = SessionStore(settings, runtime: runtime)
+        sessions = SessionStore(settings, runtime: runtime, log: log)
         access = Cached(maxAge: .seconds(1)) { await settings.cluster() }
     }
 
@@ -48,7 +48,7 @@ final class ConsoleAPI: Sendable {
         let access =
             await access.value(waitingAtMost: .seconds(2), staleMax: .hours(24))
             ?? .unavailable("The node is not responding. Open the console of another node.")
-        let sessionID = sessionID(in: request)
+        let sessionID = value(of: .session, in: request)
         let session: Session? =
             switch access {
             case .shared(let client): await sessions.sharedSession(client)
@@ -68,7 +68,7 @@ final class ConsoleAPI: Sendable {
         guard endpoint != "POST api/logout" else {
             if let sessionID { await sessions.end(sessionID) }
             var response = HTTPResponse(json: [:])
-            response.headers.append(cookie("; Max-Age=0", for: request))
+            response.headers.append(header(setting: .session, to: "; Max-Age=0", for: request))
             return response
         }
         do {
@@ -97,8 +97,9 @@ final class ConsoleAPI: Sendable {
             parameters: try Parameters(request), identity: session.identity, settings: settings,
             http: http)
         switch route.effect {
-        case .read: return try await limited(scans: 0) { try await route.run(call) }
-        case .scan: return try await limited(scans: 1) { try await route.run(call) }
+        case .read: return try await limited(.ordinary, session) { try await route.run(call) }
+        case .scan: return try await limited(.scan, session) { try await route.run(call) }
+        case .export: return try await limited(.export, session) { try await route.run(call) }
         case .write, .destructive: break
         }
         if let reason = settings.readOnlyReason(requiresLogin: session.user != nil) {
@@ -113,58 +114,45 @@ final class ConsoleAPI: Sendable {
                 "This action cannot be undone. Confirm it by entering \(expected).",
                 expected: expected)
         }
-        return try await limited(scans: 0) {
+        return try await limited(.ordinary, session) {
             do {
                 let response = try await route.run(call)
-                audit(request, call, session, outcome: "ok")
+                audit(request, call, session, failure: nil)
                 return response
             } catch {
-                audit(request, call, session, outcome: APIError(error).code.rawValue)
+                audit(request, call, session, failure: APIError(error))
                 throw error
             }
         }
     }
 
-    private func limited(scans: Int, _ body: () async throws -> HTTPResponse) async throws
-        -> HTTPResponse
-    {
-        let isAdmitted = inFlight.withLock { count in
-            guard count.requests < Self.requestsMax, count.scans + scans <= Self.scansMax else {
-                return false
-            }
-            count = (count.requests + 1, count.scans + scans)
-            return true
-        }
-        guard isAdmitted else {
+    private func limited(
+        _ kind: RequestLimiter.Kind, _ session: Session, _ body: () async throws -> HTTPResponse
+    ) async throws -> HTTPResponse {
+        guard limiter.withLock({ $0.begin(kind, by: session.user) }) else {
             throw APIError(
                 .rateLimited, "The console is handling too many requests.", retryAfter: .seconds(1))
         }
-        defer { inFlight.withLock { $0 = ($0.requests - 1, $0.scans - scans) } }
+        defer { limiter.withLock { $0.end(kind, by: session.user) } }
         return try await body()
     }
 
-    private func audit(_ request: HTTPRequest, _ call: Call, _ session: Session, outcome: String) {
-        let members = (call.parameters.values.members ?? []).filter {
-            !Self.unloggedParameters.contains($0.name)
-        }
-        // The resource's name is logged separately, so that a long request cannot push it out of the line.
-        let names = ["name", "id", "topic", "principal"].compactMap {
-            call.parameters.values[$0]?.string?.prefix(300)
-        }
-        log.info(
-            "consoleAction",
-            [
-                "principal": session.principal, "peer": request.peer,
-                "action": request.segments.dropFirst().joined(separator: "/"),
-                "target": names.joined(separator: ","),
-                "outcome": outcome, "request": JSONValue.object(members).text().prefix(2_000),
-            ])
+    private func audit(_ request: HTTPRequest, _ call: Call, _ session: Session, failure: APIError?)
+    {
+        var fields: LogFields = [
+            "principal": session.principal, "peer": request.peer,
+            "action": request.segments.dropFirst().joined(separator: "/"),
+            "target": call.parameters.auditTarget(hasSucceeded: failure == nil),
+            "outcome": failure?.code.rawValue ?? "ok",
+        ]
+        call.parameters.appendAuditFields(to: &fields)
+        log.info("consoleAction", fields)
     }
 
     // MARK: Sessions
 
     private func describe(_ session: Session?, _ access: ClusterAccess) -> HTTPResponse {
-        let requiresLogin = !access.mechanisms.isEmpty
+        let requiresLogin = !access.loginMethods.isEmpty
         let readOnlyReason = settings.readOnlyReason(requiresLogin: requiresLogin)
         var notice: String?
         if case .unavailable(let cause) = access {
@@ -176,7 +164,7 @@ final class ConsoleAPI: Sendable {
         return HTTPResponse(json: [
             "version": settings.version,
             "node": settings.node.map { object(["id": $0.id, "roles": $0.roles]) },
-            "loginRequired": requiresLogin, "mechanisms": access.mechanisms.map(\.name),
+            "loginRequired": requiresLogin, "mechanisms": access.loginMethods.map(\.name),
             "user": session?.user,
             "csrfToken": session?.csrfToken ?? sessions.anonymousToken,
             "readOnly": readOnlyReason != nil,
@@ -201,49 +189,61 @@ final class ConsoleAPI: Sendable {
     private func logIn(
         _ request: HTTPRequest, _ access: ClusterAccess, replacing previous: String?
     ) async throws -> HTTPResponse {
-        guard case .login(let client, let mechanisms) = access else {
+        guard case .login(let client, let methods) = access else {
             throw APIError(
                 .invalidRequest, "The cluster has no authentication, so no login is needed.")
         }
-        let login = try LoginRequest(try Parameters(request), offered: mechanisms)
-        let candidates = login.credentials.map { credentials in
-            var candidate = client
-            candidate.credentials = credentials
-            return candidate
+        // Anyone can send this request, so the cost of parsing it must be small.
+        guard request.body.count <= LoginRequest.bodyBytesMax else {
+            throw APIError(.invalidRequest, "The login request is larger than 64 KiB.")
         }
+        let login = try LoginRequest(try Parameters(request), offered: methods)
+        let attempt = LoginThrottle.Attempt(
+            user: login.passwordUser, address: request.peer,
+            deviceToken: value(of: .device, in: request))
         do {
-            let (id, session) = try await sessions.logIn(
-                login.user, with: candidates, from: request.peer)
+            let started = try await sessions.logIn(login, to: client, attempt: attempt)
             if let previous { await sessions.end(previous) }
-            log.info("consoleLogin", ["principal": session.principal, "peer": request.peer])
-            var response = describe(session, access)
-            response.headers.append(cookie(id, for: request))
+            log.info(
+                "consoleLogin", ["principal": started.session.principal, "peer": request.peer])
+            var response = describe(started.session, access)
+            let device = "\(started.deviceToken); Max-Age=\(Self.deviceCookieSeconds)"
+            response.headers += [
+                header(setting: .session, to: started.id, for: request),
+                header(setting: .device, to: device, for: request),
+            ]
             return response
         } catch {
             log.write(
                 .warn, "consoleLoginFailed", peer: request.peer,
-                ["user": login.user, "cause": APIError(error).message])
+                [
+                    "user": login.passwordUser ?? "", "peer": request.peer,
+                    "cause": APIError(error).message,
+                ])
             throw error
         }
     }
 
+    // MARK: Cookies
+
     /// Browsers share cookies between the ports of a host, and several nodes may run on one host.
-    private func cookieName(for request: HTTPRequest) -> String {
+    private func name(of cookie: Cookie, for request: HTTPRequest) -> String {
         let port = request.header("Host")?.split(separator: ":").last.flatMap { UInt16($0) }
-        return "\(settings.tls == nil ? "" : "__Host-")martlet_session_\(port ?? 0)"
+        return "\(settings.tls == nil ? "" : "__Host-")martlet_\(cookie.rawValue)_\(port ?? 0)"
     }
 
-    private func cookie(_ value: String, for request: HTTPRequest) -> HTTPHeaderField {
+    private func header(setting cookie: Cookie, to value: String, for request: HTTPRequest)
+        -> HTTPHeaderField
+    {
         let isSecure =
             settings.tls != nil || request.header("Origin")?.hasPrefix("https://") == true
+        let attributes = "Path=/; HttpOnly; SameSite=Strict" + (isSecure ? "; Secure" : "")
         return HTTPHeaderField(
-            "Set-Cookie",
-            "\(cookieName(for: request))=\(value); Path=/; HttpOnly; SameSite=Strict\(isSecure ? "; Secure" : "")"
-        )
+            "Set-Cookie", "\(name(of: cookie, for: request))=\(value); \(attributes)")
     }
 
-    private func sessionID(in request: HTTPRequest) -> String? {
-        let prefix = cookieName(for: request) + "="
+    private func value(of cookie: Cookie, in request: HTTPRequest) -> String? {
+        let prefix = name(of: cookie, for: request) + "="
         let pairs = request.header("Cookie")?.split { $0 == ";" || $0 == " " } ?? []
         return pairs.first { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
     }

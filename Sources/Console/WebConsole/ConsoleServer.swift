@@ -50,7 +50,7 @@ public final class ConsoleServer: Sendable {
             var limits = HTTPServer.Limits()
             (limits.connectionsMax, limits.headerBytesMax) = (128, 128 << 10)
             (limits.bodyBytesMax, limits.bufferedBytesMax) = (2 << 20, 16 << 20)
-            limits.handlerTimeout = .seconds(60)
+            (limits.unsentBytesMax, limits.handlerTimeout) = (64 << 20, .seconds(60))
             let started = try HTTPServer(
                 host: port == nil ? nil : settings.boundHost, port: port ?? 0, tls: settings.tls,
                 limits: limits,

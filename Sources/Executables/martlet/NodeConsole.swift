@@ -1,5 +1,4 @@
 internal import Broker
-internal import Bytes
 internal import ClusterHistory
 internal import Configuration
 internal import HTTPRouting
@@ -25,6 +24,14 @@ struct NodeConsole {
                 request(server) { result.resume(returning: $0) }
             }
         }
+
+        @Sendable func principal(of credential: LoginCredential) async -> Identifier? {
+            switch credential {
+            case .delegationToken(let id): await query { $0.owner(ofToken: id, $1) } ?? nil
+            case .certificate(let subject, let listener):
+                server.withLock { $0 }?.principal(ofSubject: subject, on: listener)
+            }
+        }
     }
 
     private let console: ConsoleServer
@@ -38,7 +45,7 @@ struct NodeConsole {
     init?(_ configuration: NodeConfiguration, log: Log) throws {
         let node = StartedNode()
         let settings = try ConsoleSettings(
-            of: configuration,
+            of: configuration, principal: node.principal,
             brokerEndpoints: { await node.query { $0.brokerEndpoints($1) } ?? [] },
             recentChanges: { await node.query { $0.recentChanges($1) } ?? ClusterChangeLog() })
         guard var settings, let listener = configuration.httpListener else { return nil }
@@ -46,11 +53,7 @@ struct NodeConsole {
         (self.node, self.log, url) = (node, log, settings.url(port: listener.port))
         // A proxy may reuse a console connection for a probe, and HTTPS connections always reach the console.
         console = ConsoleServer(settings, log: log) { request, respond in
-            let path = "/" + request.segments.joined(separator: "/")
-            node.server.withLock { $0 }?.respondToProbe(method: request.method, path: path) {
-                let type = HTTPHeaderField("Content-Type", $0.contentType)
-                respond(HTTPResponse(status: $0.status, headers: [type], body: .bytes($0.body)))
-            }
+            node.server.withLock { $0 }?.respondToProbe(request, respond)
         }
         // Without TLS there is nothing to validate, and the server starts when the first browser connects.
         if settings.tls != nil { try console.start() }

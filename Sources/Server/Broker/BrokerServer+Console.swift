@@ -1,8 +1,11 @@
 public import ClusterHistory
 internal import ClusterMembership
+public import HTTPRouting
+internal import InternalRecords
 internal import Metadata
 public import Model
 public import Ports
+internal import ServerCore
 
 /// The node's data for the web console, which the executable connects to the node.
 extension BrokerServer {
@@ -18,9 +21,9 @@ extension BrokerServer {
 
     /// Responds to a request for `/metrics`, `/ready` or `/live` that arrived on a connection that was handed off.
     public func respondToProbe(
-        method: String, path: String, _ send: @escaping @Sendable (ProbeResponse) -> Void
+        _ request: HTTPRequest, _ send: @escaping @Sendable (HTTPResponse) -> Void
     ) {
-        metricsListener?.respond(method: method, path: path, send)
+        metricsListener?.respond(to: request, send)
     }
 
     /// Passes the cluster's recent changes to `receive`, on the metadata loop.
@@ -31,5 +34,16 @@ extension BrokerServer {
     /// Passes the advertised listeners of all registered brokers to `receive`, on the metadata loop.
     public func brokerEndpoints(_ receive: @escaping @Sendable ([Endpoint]) -> Void) {
         cluster.post { receive($0.publisher.image.allBrokers.flatMap(\.endpoints)) }
+    }
+
+    /// Passes the owner of a delegation token to `receive`, on the metadata loop. It is nil for an unknown token.
+    public func owner(ofToken id: Identifier, _ receive: @escaping @Sendable (Identifier?) -> Void)
+    {
+        cluster.post { receive($0.publisher.image.delegationToken(id)?.owner) }
+    }
+
+    /// Returns the principal of a certificate's subject on a listener, or nil if no mapping rule matches.
+    public func principal(ofSubject subject: String, on listener: String) -> Identifier? {
+        node.security.principal(ofSubject: subject, by: listener)
     }
 }

@@ -22,7 +22,7 @@ public import Telemetry
 /// an unclean shutdown. It serves clients once it has replayed its own registration. At shutdown it transfers
 /// leadership, closes the logs, and writes the clean shutdown marker last.
 public final class BrokerServer: Sendable {
-    private let node: Node
+    let node: Node
     let shards: [LoopBound<Shard>]
     /// A shard without partitions on `NodeEnvironment.controllerListenerLoop`, which serves the controller listeners.
     let listenerShard: LoopBound<Shard>?

@@ -1,24 +1,14 @@
-public import Bytes
+internal import Bytes
 internal import Configuration
+internal import HTTPRouting
 internal import LogManager
 internal import Model
 internal import NodeMetrics
 internal import Ports
 internal import ServerCore
 
-/// A response to a scrape or a probe.
-public struct ProbeResponse: Sendable {
-    public let status: Int
-    public let contentType: String
-    public let body: SharedBytes
-
-    fileprivate init(_ status: Int, _ body: SharedBytes, type: String) {
-        (self.status, self.body, contentType) = (status, body, type + "; charset=utf-8")
-    }
-
-    fileprivate init(_ status: Int, _ line: String) {
-        self.init(status, SharedBytes(utf8: line + "\n"), type: "text/plain")
-    }
+extension HTTPResponse {
+    fileprivate init(_ status: Int, _ line: String) { self.init(status: status, text: line + "\n") }
 }
 
 /// The HTTP server for `GET /metrics`, `/ready` and `/live`. It listens on `http.listener` and runs on
@@ -26,7 +16,8 @@ public struct ProbeResponse: Sendable {
 ///
 /// It implements only the subset of HTTP/1.1 that scrapers and probes need: a request line and headers of up to
 /// `requestMax` bytes, no request body, and one request per connection. The web console takes its own connections over
-/// before this server reads from them, so neither can delay the other (decision 0121).
+/// before this server reads from them, so neither can delay the other. This server does not use `HTTPServer`, because
+/// the probes must work without libmicrohttpd and in the simulator (decision 0121).
 final class MetricsServer: Sendable {
     static let requestMax = 8 << 10
     static let idleTimeout = Duration.seconds(30)
@@ -70,9 +61,8 @@ final class MetricsServer: Sendable {
     func share(with handOff: @escaping HandOff) { responder.post { $0.handOff = handOff } }
 
     /// Responds to a request that another server has received.
-    func respond(method: String, path: String, _ send: @escaping @Sendable (ProbeResponse) -> Void)
-    {
-        responder.post { $0.respond(method: method, path: path, send) }
+    func respond(to request: HTTPRequest, _ send: @escaping @Sendable (HTTPResponse) -> Void) {
+        responder.post { $0.respond(to: request, send) }
     }
 }
 
@@ -96,25 +86,27 @@ private final class ProbeResponder {
         return MetricsConnection(self)
     }
 
-    func respond(method: String, path: String, _ send: @escaping (ProbeResponse) -> Void) {
-        guard method == "GET" || method == "HEAD" else {
-            return send(ProbeResponse(405, "use GET or HEAD"))
+    func respond(to request: HTTPRequest, _ send: @escaping (HTTPResponse) -> Void) {
+        guard request.method == "GET" || request.method == "HEAD" else {
+            return send(HTTPResponse(405, "use GET or HEAD"))
         }
         func probe(_ problem: String?, _ success: String) {
-            send(ProbeResponse(problem == nil ? 200 : 503, problem ?? success))
+            send(HTTPResponse(problem == nil ? 200 : 503, problem ?? success))
         }
-        switch path {
-        case "/metrics":
+        switch request.segments {
+        case ["metrics"]:
             source.metrics.take().scrape {
-                send(ProbeResponse(200, $0, type: "text/plain; version=0.0.4"))
+                let type = HTTPHeaderField(
+                    "Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+                send(HTTPResponse(status: 200, headers: [type], body: .bytes($0)))
             }
-        case "/ready": probe(source.readinessProblem(loop.now), "ready")
-        case "/live": probe(source.livenessProblem(loop.now), "live")
-        case "/" where handOff != nil:
+        case ["ready"]: probe(source.readinessProblem(loop.now), "ready")
+        case ["live"]: probe(source.livenessProblem(loop.now), "live")
+        case [] where handOff != nil:
             let cause =
                 "the console requires https:// if it has a key store; otherwise the log has the cause"
-            send(ProbeResponse(503, cause))
-        default: send(ProbeResponse(404, "use /metrics, /ready or /live"))
+            send(HTTPResponse(503, cause))
+        default: send(HTTPResponse(404, "use /metrics, /ready or /live"))
         }
     }
 }
@@ -143,42 +135,47 @@ private final class MetricsConnection: ConnectionHandler {
 
     func received(_ frames: [SharedBytes], on connection: any Connection) {
         guard !hasResponded else { return }
+        // An empty line can start in the last two bytes of the previous read.
+        let searchStart = max(0, request.count - 2)
         for frame in frames { request += frame.array }
-        guard isRequestComplete || request.count > MetricsServer.requestMax else { return }
+        guard hasEmptyLine(from: searchStart) || request.count > MetricsServer.requestMax else {
+            return
+        }
         hasResponded = true
         let isHead = request.starts(with: "HEAD ".utf8)
         respond { response in
             // The body is not copied, so that slow clients of one large page share its memory.
             connection.send(
-                [.bytes(Self.head(of: response))] + (isHead ? [] : [.bytes(response.body)]))
+                [.bytes(Self.head(of: response))]
+                    + (isHead ? [] : [.bytes(response.bytes ?? .empty)]))
             connection.close(discarding: false)
         }
     }
 
-    private var isRequestComplete: Bool {
-        let tail = request.suffix(4)
-        return tail.elementsEqual([13, 10, 13, 10]) || request.suffix(2).elementsEqual([10, 10])
-            || String(decoding: request, as: UTF8.self).contains("\r\n\r\n")
+    private func hasEmptyLine(from start: Int) -> Bool {
+        let unsearched = request[start...].prefix(MetricsServer.requestMax)
+        return unsearched.contains("\n\r\n".utf8) || unsearched.contains("\n\n".utf8)
     }
 
-    private func respond(_ send: @escaping (ProbeResponse) -> Void) {
+    private func respond(_ send: @escaping (HTTPResponse) -> Void) {
         guard request.count <= MetricsServer.requestMax else {
-            return send(ProbeResponse(431, "request too long"))
+            return send(HTTPResponse(431, "request too long"))
         }
         let line = String(decoding: request.prefix { $0 != 13 && $0 != 10 }, as: UTF8.self)
         let fields = line.split(separator: " ")
-        guard fields.count == 3, fields[2].hasPrefix("HTTP/1.") else {
-            return send(ProbeResponse(400, "not an HTTP/1 request"))
+        guard fields.count == 3, fields[2].hasPrefix("HTTP/1."),
+            let parsed = HTTPRequest(method: String(fields[0]), target: String(fields[1]))
+        else {
+            return send(HTTPResponse(400, "not an HTTP/1 request"))
         }
-        responder.respond(
-            method: String(fields[0]), path: String(fields[1].prefix { $0 != "?" }), send)
+        responder.respond(to: parsed, send)
     }
 
-    private static func head(of response: ProbeResponse) -> SharedBytes {
+    private static func head(of response: HTTPResponse) -> SharedBytes {
         var writer = ByteWriter(capacity: 256)
         writer.utf8("HTTP/1.1 \(response.status) \(reasons[response.status] ?? "")\r\n")
-        writer.utf8("Content-Type: \(response.contentType)\r\n")
-        writer.utf8("Content-Length: \(response.body.count)\r\nConnection: close\r\n\r\n")
+        for field in response.headers { writer.utf8("\(field.name): \(field.value)\r\n") }
+        writer.utf8("Content-Length: \(response.bytes?.count ?? 0)\r\nConnection: close\r\n\r\n")
         return writer.finish()
     }
 }

@@ -114,6 +114,7 @@ enum ConsoleCommand: Tool {
         } catch {
             throw ToolFailure(error)
         }
-        return .login(client, mechanisms: mechanisms)
+        let claim = properties["sasl.oauthbearer.sub.claim.name"]
+        return .login(client, methods: mechanisms.map { LoginMethod($0, subjectClaim: claim) })
     }
 }

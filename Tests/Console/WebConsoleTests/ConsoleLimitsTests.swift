@@ -7,24 +7,40 @@ import Testing
 
 @Suite("Web console: limits and algorithms")
 struct ConsoleLimitsTests {
-    @Test func `logins for one user are limited across addresses until the window ends`() {
-        var throttle = LoginThrottle()
-        let waits = (0...LoginThrottle.failuresPerUser).map {
-            throttle.begin(user: "ann", from: "10.0.0.\($0)", now: .zero)
+    @Test func `failed logins are limited for a user, for an address and for both together`() {
+        func admitted(_ attempt: (Int) -> (user: String, address: String)) -> Int {
+            var throttle = LoginThrottle()
+            return (0..<200).map(attempt).count { throttle.admits($0.user, from: $0.address) }
         }
-        #expect(waits.compactMap { $0 } == [LoginThrottle.window])
-        #expect(throttle.begin(user: "bob", from: "10.0.0.1", now: .zero) == nil)
-        #expect(
-            throttle.begin(user: "ann", from: "10.0.0.1", now: .zero + LoginThrottle.window) == nil)
+        let counts = [
+            admitted { _ in ("ann", "a") }, admitted { ("ann", "\($0)") },
+            admitted { ("\($0)", "a") },
+        ]
+        #expect(counts == [10, 30, 100])
     }
 
-    @Test func `a full login table admits no new address until its entries expire`() {
+    @Test func `a full login table admits only known browsers until its entries expire`() {
         var throttle = LoginThrottle()
-        for number in 0..<LoginThrottle.entriesMax / 2 {
-            _ = throttle.begin(user: Identifier("\(number)"), from: "\(number)", now: .zero)
+        let device = throttle.deviceToken(of: "ann", fresh: "token")
+        for number in 0..<LoginThrottle.entriesMax {
+            _ = throttle.admits("\(number)", from: "\(number)")
         }
-        #expect(throttle.begin(user: "ann", from: "new", now: .zero) != nil)
-        #expect(throttle.begin(user: "ann", from: "new", now: .zero + LoginThrottle.window) == nil)
+        let results = [
+            throttle.admits("ann", from: "new"),
+            throttle.admits("bob", from: "new", device: device),
+            throttle.admits("ann", from: "new", device: device),
+            throttle.admits("bob", from: "new", at: .zero + LoginThrottle.window),
+        ]
+        #expect(results == [false, false, true, true])
+    }
+
+    @Test func `one user may run only half of the concurrent requests`() {
+        var limiter = RequestLimiter()
+        let users: [Identifier?] = ["ann", "bob", nil]
+        let admitted = users.map { user in (0..<9).count { _ in limiter.begin(.scan, by: user) } }
+        limiter.end(.scan, by: "ann")
+        let afterEnd = users.reversed().dropFirst().map { limiter.begin(.scan, by: $0) }
+        #expect(admitted == [4, 4, 0] && afterEnd == [false, true])
     }
 
     @Test func `the usage history keeps an hour in a bounded number of points`() {
@@ -78,5 +94,16 @@ struct ConsoleLimitsTests {
             return joined(without: "+") != old || joined(without: "-") != new
         }
         #expect(failures.isEmpty)
+    }
+}
+
+extension LoginThrottle {
+    /// Counts a failed login, and returns false if the throttle rejects it.
+    fileprivate mutating func admits(
+        _ user: String, from address: String, device: String? = nil, at now: Instant = .zero
+    ) -> Bool {
+        begin(
+            counters(for: Attempt(user: Identifier(user), address: address, deviceToken: device)),
+            now: now) == nil
     }
 }

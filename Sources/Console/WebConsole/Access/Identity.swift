@@ -10,7 +10,7 @@ internal import SASL
 /// The clients and caches that belong to one set of credentials. Only sessions with equal credentials share them.
 final class Identity: Sendable {
     let view: ClusterView
-    /// The user's credentials as the value of an HTTP `Authorization` header, or nil if the user did not log in.
+    /// The user's password or access token as the value of an HTTP `Authorization` header, or nil if there is none.
     let authorization: String?
     let registry: RegistryConnection?
     /// The input of the checks of `martlet doctor`.
@@ -30,10 +30,10 @@ final class Identity: Sendable {
         self.view = view
         let authorization: String? =
             switch client.credentials {
-            case .plain(let user, let password), .scram(_, let user, let password, _):
+            case .plain(let user, let password), .scram(_, let user, let password, isToken: false):
                 "Basic " + SharedBytes(utf8: "\(user):\(password)").base64
             case .token(.issued(let token)): "Bearer \(token)"
-            case .token(.unsigned), .external, nil: nil
+            case .scram(_, _, _, isToken: true), .token(.unsigned), .external, nil: nil
             }
         self.authorization = authorization
         registry = settings.schemaRegistryURL.map {

@@ -1,61 +1,141 @@
 internal import Bytes
+internal import Client
 internal import Model
+internal import Ports
 internal import SASL
 internal import TextFormats
 
 /// The contents of the login form.
-struct LoginRequest {
+struct LoginRequest: Sendable {
+    static let bodyBytesMax = 64 << 10
     private static let userBytesMax = 256
+    /// The limit admits an RSA key of 4,096 bits. Signing with a much larger key would block the console's clients.
+    private static let keyBytesMax = 4 << 10
+    private static let certificateBytesMax = 32 << 10
 
-    /// The user's name. It is trustworthy only once the cluster has accepted the credentials.
-    let user: Identifier
-    /// The credentials to try, in order. There are several if the form names no mechanism.
-    let credentials: [ClientCredentials]
+    /// The methods to try, in order. If the form names no mechanism, these are all that accept a password.
+    private let methods: [LoginMethod]
+    /// The user name, or the ID of a delegation token.
+    private let name: String
+    /// The password, the token, or the private key and its certificates in PEM format.
+    private let secret: String
 
-    init(_ parameters: Parameters, offered: [SASLMechanism]) throws(APIError) {
-        let password = try parameters.text("password")
-        let name = try parameters.optionalText("mechanism")
-        let mechanisms = offered.filter { $0.name == name ?? $0.name }
-        guard !mechanisms.isEmpty else {
+    /// The user whose password the request may be guessing. It is nil for tokens and keys, which cannot be guessed.
+    var passwordUser: Identifier? {
+        guard case .password? = methods.first else { return nil }
+        return Identifier(name)
+    }
+
+    init(_ parameters: Parameters, offered: [LoginMethod]) throws(APIError) {
+        let requested = try parameters.optionalText("mechanism")
+        let passwords = offered.filter { if case .password = $0 { true } else { false } }
+        methods =
+            requested == nil && !passwords.isEmpty
+            ? passwords : Array(offered.filter { $0.name == requested ?? $0.name }.prefix(1))
+        func field(_ name: String, bytesMax: Int = Int(Int16.max)) throws(APIError) -> String {
+            let text = try parameters.optionalText(name, bytesMax: bytesMax) ?? ""
+            // Control characters separate the fields of SASL messages and of HTTP headers.
+            guard !text.isEmpty, text.utf8.allSatisfy({ $0 >= 0x20 }) else {
+                throw parameters.invalid(name, "text without control characters")
+            }
+            return text
+        }
+        switch methods.first {
+        case nil:
             throw parameters.invalid(
                 "mechanism", "one of \(offered.map(\.name).joined(separator: ", "))")
-        }
-        // These characters separate the fields of SASL messages and of HTTP headers.
-        func isPlain(_ text: String) -> Bool {
-            !text.isEmpty && text.utf8.allSatisfy { $0 >= 0x20 }
-        }
-        guard isPlain(password) else {
-            throw parameters.invalid("password", "text without control characters")
-        }
-        guard mechanisms != [.oauthBearer] else {
-            (user, credentials) = (Self.subject(of: password), [.token(.issued(password))])
-            return
-        }
-        let username = try parameters.optionalText("username", bytesMax: Self.userBytesMax) ?? ""
-        guard isPlain(username) else {
-            throw parameters.invalid("username", "text without control characters")
-        }
-        user = Identifier(username)
-        credentials = mechanisms.compactMap { mechanism in
-            switch mechanism {
-            case .plain: .plain(user: username, password: password)
-            case .scram(let scram):
-                .scram(scram, user: username, password: password, isToken: false)
-            case .oauthBearer, .gssapi: nil
+        case .password, .delegationToken:
+            (name, secret) = (
+                try field("username", bytesMax: Self.userBytesMax), try field("password")
+            )
+        case .accessToken: (name, secret) = ("", try field("password"))
+        case .certificate:
+            let key = try parameters.optionalText("key", bytesMax: Self.keyBytesMax) ?? ""
+            let chain =
+                try parameters.optionalText("certificate", bytesMax: Self.certificateBytesMax) ?? ""
+            // OpenSSL uses the first key, so this check keeps it from finding a larger one among the certificates.
+            guard !chain.utf8.contains("PRIVATE KEY".utf8) else {
+                throw parameters.invalid("certificate", "PEM certificates without a key")
             }
+            (name, secret) = ("", key + "\n" + chain)
         }
     }
 
-    /// Returns the `sub` claim of a JWT. The form's user name is not used, because the cluster does not verify it.
-    private static func subject(of token: String) -> Identifier {
-        let payload = token.split(separator: ".").dropFirst().first.flatMap {
+    /// Returns the user's name, and the client configurations to try. The name is trustworthy only once the cluster has
+    /// accepted one of them.
+    ///
+    /// - Throws: `login_failed` for an unknown delegation token, and for an invalid or untrusted certificate.
+    func resolve(
+        _ base: ClientConfiguration, node: ConsoleSettings.Node?, transport: any Transport
+    ) async throws(APIError) -> (user: Identifier, candidates: [ClientConfiguration]) {
+        var user = Identifier(name)
+        var candidates: [ClientConfiguration] = []
+        for method in methods {
+            var client = base
+            switch method {
+            case .password(.scram(let scram)):
+                client.credentials = .scram(scram, user: name, password: secret, isToken: false)
+            case .password: client.credentials = .plain(user: name, password: secret)
+            case .accessToken(let claim):
+                (user, client.credentials) = (subject(in: claim), .token(.issued(secret)))
+            case .delegationToken(let scram):
+                guard let owner = await node?.principal(.delegationToken(id: Identifier(name)))
+                else {
+                    throw .credentialsRejected
+                }
+                user = owner.principalName
+                client.credentials = .scram(scram, user: name, password: secret, isToken: true)
+            case .certificate(let listener, let trustStore):
+                let subject = try verifiedSubject(trustStore: trustStore, transport)
+                guard
+                    let principal = await node?.principal(
+                        .certificate(subject: subject, listener: listener))
+                else {
+                    throw APIError(
+                        .loginFailed,
+                        "No rule in ssl.principal.mapping.rules matches the subject \(subject).")
+                }
+                user = principal.principalName
+                client.tls?.keyStore = .pemText(secret, password: nil)
+            }
+            candidates.append(client)
+        }
+        return (user, candidates)
+    }
+
+    /// The brokers verify the certificate again. This check gives a precise error without waiting for a timeout.
+    private func verifiedSubject(
+        trustStore: TLSSettings.Store?, _ transport: any Transport
+    ) throws(APIError) -> String {
+        var tls = TLSSettings()
+        (tls.keyStore, tls.trustStore) = (.pemText(secret, password: nil), trustStore)
+        tls.verifiesOwnCertificate = true
+        // The library's error is not shown, because it can name the node's files.
+        let failure = APIError(
+            .loginFailed,
+            "The certificate was not accepted. It must be in PEM format with its unencrypted private key, must "
+                + "not have expired, and must be issued by an authority that the brokers trust.")
+        let subject: String?
+        do { subject = try transport.makeTLSContext(tls).subject } catch { throw failure }
+        guard let subject else { throw failure }
+        return subject
+    }
+
+    /// Returns a claim of the JWT. The form's user name is not used, because the cluster does not verify it.
+    private func subject(in claim: String) -> Identifier {
+        let payload = secret.split(separator: ".").dropFirst().first.flatMap {
             SharedBytes(base64URL: $0)?.utf8
         }
         let subject: String?
-        do { subject = try JSONValue(parsing: payload ?? "")["sub"]?.string } catch {
+        do { subject = try JSONValue(parsing: payload ?? "")[claim]?.string } catch {
             subject = nil
         }
         return Identifier(
-            subject.map { String($0.prefix(userBytesMax)) } ?? "(token without a subject)")
+            subject.map { String($0.prefix(Self.userBytesMax)) } ?? "(token without a subject)")
     }
+}
+
+extension APIError {
+    static let credentialsRejected = APIError(
+        .loginFailed, "The cluster did not accept these credentials.")
 }

@@ -2,45 +2,81 @@ internal import Model
 
 /// Limits password guessing, by client address and by user name. It performs no I/O.
 ///
-/// An attempt counts as a failure from its start until it succeeds, so concurrent attempts gain nothing.
+/// An attempt counts as a failure from its start until it is withdrawn, so concurrent attempts gain nothing. A browser
+/// that has logged in before presents a device token and has a limit of its own. Other clients therefore cannot lock it
+/// out, even behind the same proxy (OWASP, "Slow Down Online Guessing Attacks with Device Cookies").
 struct LoginThrottle {
-    static let window = Duration.minutes(1)
-    static let failuresPerAddress = 10
-    /// This limit is higher, so that a single address cannot lock a user out.
-    static let failuresPerUser = 30
-    /// The maximum number of addresses and users with recent failures. Beyond it, no other may log in.
-    static let entriesMax = 10_000
-
-    private enum Key: Hashable {
-        case address(String)
-        case user(Identifier)
+    /// The origin of a login attempt.
+    struct Attempt {
+        /// The user whose password is tried, or nil for a token or a certificate.
+        var user: Identifier?
+        var address: String
+        var deviceToken: String?
     }
 
-    private var failures: [Key: (count: Int, until: Instant)] = [:]
+    /// A count of recent failures.
+    enum Counter: Hashable {
+        case userAtAddress(Identifier?, String)
+        case user(Identifier)
+        case address(String)
+        case device(of: Identifier)
 
-    /// Counts an attempt. If a limit has been reached, returns the time until the next attempt is allowed.
-    mutating func begin(user: Identifier, from address: String, now: Instant) -> Duration? {
-        if failures.count >= Self.entriesMax { failures = failures.filter { $0.value.until > now } }
-        let limits = [
-            (Key.address(address), Self.failuresPerAddress), (.user(user), Self.failuresPerUser),
-        ]
-        for (key, limit) in limits {
-            if let entry = failures[key], entry.until <= now { failures[key] = nil }
-            if let entry = failures[key] {
-                if entry.count >= limit { return entry.until - now }
-            } else if failures.count >= Self.entriesMax {
-                return Self.window
+        /// The limits grow, so that one address cannot lock a user out, nor one user an address.
+        var failuresMax: Int {
+            switch self {
+            case .userAtAddress, .device: 10
+            case .user: 30
+            case .address: 100
             }
         }
-        for (key, _) in limits { failures[key, default: (0, now + Self.window)].count += 1 }
+    }
+
+    static let window = Duration.minutes(1)
+    /// The maximum number of counters, and of device tokens. Beyond it, only known browsers may log in.
+    static let entriesMax = 10_000
+
+    private var failures: [Counter: (count: Int, until: Instant)] = [:]
+    /// The user of each device token. All browsers of one user share a token.
+    private var devices: [String: Identifier] = [:]
+
+    /// Returns the counters that apply to an attempt.
+    func counters(for attempt: Attempt) -> [Counter] {
+        if let owner = attempt.deviceToken.flatMap({ devices[$0] }), owner == attempt.user ?? owner
+        {
+            return [.device(of: owner)]
+        }
+        return [.userAtAddress(attempt.user, attempt.address), .address(attempt.address)]
+            + (attempt.user.map { [.user($0)] } ?? [])
+    }
+
+    /// Counts an attempt. If a limit has been reached, returns the time until the next attempt is allowed.
+    mutating func begin(_ counters: [Counter], now: Instant) -> Duration? {
+        if failures.count >= Self.entriesMax { failures = failures.filter { $0.value.until > now } }
+        for counter in counters {
+            if let entry = failures[counter], entry.until <= now { failures[counter] = nil }
+            if let entry = failures[counter] {
+                if entry.count >= counter.failuresMax { return entry.until - now }
+            } else if failures.count >= Self.entriesMax {
+                guard case .device = counter else { return Self.window }
+            }
+        }
+        for counter in counters { failures[counter, default: (0, now + Self.window)].count += 1 }
         return nil
     }
 
     /// Withdraws the failure that `begin` has counted.
-    mutating func succeeded(user: Identifier, from address: String) {
-        for key in [Key.address(address), .user(user)] {
-            guard let entry = failures[key] else { continue }
-            failures[key] = entry.count > 1 ? (entry.count - 1, entry.until) : nil
+    mutating func withdraw(_ counters: [Counter]) {
+        for counter in counters {
+            guard let entry = failures[counter] else { continue }
+            failures[counter] = entry.count > 1 ? (entry.count - 1, entry.until) : nil
         }
+    }
+
+    /// Returns the device token of a user who has logged in. If the user has none, `fresh` becomes the token.
+    mutating func deviceToken(of user: Identifier, fresh: String) -> String {
+        if let known = devices.first(where: { $0.value == user }) { return known.key }
+        if devices.count >= Self.entriesMax { devices = [:] }
+        devices[fresh] = user
+        return fresh
     }
 }

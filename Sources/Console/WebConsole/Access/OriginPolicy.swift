@@ -2,6 +2,9 @@ internal import HTTPRouting
 
 /// The checks that keep other web sites from using the console through a user's browser.
 struct OriginPolicy: Sendable {
+    /// The length of the longest DNS name with a port.
+    private static let authorityBytesMax = 260
+
     private let allowedHosts: Set<String>
 
     init(_ settings: ConsoleSettings) {
@@ -11,7 +14,8 @@ struct OriginPolicy: Sendable {
 
     /// Rejects a `Host` header that an attacker's DNS server could have pointed at this machine (DNS rebinding).
     func checkHost(of request: HTTPRequest) throws(APIError) {
-        let host = Self.host(in: request.header("Host") ?? "")
+        let authority = request.header("Host") ?? ""
+        let host = authority.utf8.count <= Self.authorityBytesMax ? Self.host(in: authority) : ""
         let isIPv6Address =
             host.hasPrefix("[") && host.hasSuffix("]")
             && host.dropFirst().dropLast().allSatisfy { $0.isHexDigit || $0 == ":" || $0 == "." }

@@ -5,6 +5,7 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import SASL
+internal import Telemetry
 
 /// The state of one browser, or the state that all browsers share if the cluster has no authentication.
 struct Session: Sendable {
@@ -18,14 +19,26 @@ struct Session: Sendable {
 
 /// The console's sessions. They exist only in memory, so a restart logs every user out.
 actor SessionStore {
-    /// The time after which even an active session ends, and its user's credentials are verified again.
+    /// The time after which even an active session ends.
     private static let lifetime = Duration.hours(12)
     private static let concurrentLoginsMax = 4
     private static let loginTimeout = Duration.seconds(10)
-    private static let sweepInterval = Duration.seconds(30)
+    /// The pause between two verifications of the sessions' credentials.
+    private static let verificationInterval = Duration.seconds(10)
+    /// The maximum number of different credentials of one user. Each has its own connections and samples the cluster.
+    private static let identitiesPerUserMax = 4
+
+    /// The result of a successful login.
+    struct Started {
+        let id: String
+        let session: Session
+        /// See `LoginThrottle`.
+        let deviceToken: String
+    }
 
     private struct Entry {
         let session: Session
+        let login: LoginRequest
         let expiry: Instant
         var lastUse: Instant
     }
@@ -34,14 +47,15 @@ actor SessionStore {
     nonisolated let anonymousToken = SessionStore.randomToken()
     private let settings: ConsoleSettings
     private let runtime: ClientRuntime
+    private let log: Log
     private var entries: [String: Entry] = [:]
     private var sharedIdentity: Identity?
     private var throttle = LoginThrottle()
     private var loginCount = 0
-    private var sweeper: Task<Void, Never>?
+    private var verifier: Task<Void, Never>?
 
-    init(_ settings: ConsoleSettings, runtime: ClientRuntime) {
-        (self.settings, self.runtime) = (settings, runtime)
+    init(_ settings: ConsoleSettings, runtime: ClientRuntime, log: Log) {
+        (self.settings, self.runtime, self.log) = (settings, runtime, log)
     }
 
     /// Returns the session of a cluster without authentication.
@@ -59,26 +73,36 @@ actor SessionStore {
         return entries[id]?.session
     }
 
-    /// Authenticates to the cluster with the first of `candidates` that it accepts, and starts a session.
+    /// Authenticates to the cluster with the first of the request's credentials that it accepts, and starts a session.
     func logIn(
-        _ user: Identifier, with candidates: [ClientConfiguration], from address: String
-    ) async throws -> (id: String, session: Session) {
+        _ login: LoginRequest, to base: ClientConfiguration, attempt: LoginThrottle.Attempt
+    ) async throws -> Started {
         guard loginCount < Self.concurrentLoginsMax else {
             throw APIError(
                 .rateLimited, "Too many logins are in progress.", retryAfter: .seconds(1))
         }
-        if let wait = throttle.begin(user: user, from: address, now: SystemClock.monotonic()) {
+        let counters = throttle.counters(for: attempt)
+        if let wait = throttle.begin(counters, now: SystemClock.monotonic()) {
             throw APIError(
                 .rateLimited, "There were too many failed logins. Try again in a minute.",
                 retryAfter: wait)
         }
         loginCount += 1
         defer { loginCount -= 1 }
-        for client in candidates where try await isAccepted(client) {
-            throttle.succeeded(user: user, from: address)
-            return start(user, client)
+        let (user, candidates) = try await login.resolve(
+            base, node: settings.node, transport: runtime.transport)
+        for (index, client) in candidates.enumerated() {
+            do {
+                guard try await isAccepted(client) else { continue }
+            } catch {
+                // The cluster is unavailable. The attempt counts only if a broker has already rejected the password.
+                if index == 0 { throttle.withdraw(counters) }
+                throw error
+            }
+            throttle.withdraw(counters)
+            return start(user, client, login)
         }
-        throw APIError(.loginFailed, "The cluster did not accept these credentials.")
+        throw APIError.credentialsRejected
     }
 
     func end(_ id: String) {
@@ -102,7 +126,9 @@ actor SessionStore {
         return true
     }
 
-    private func start(_ user: Identifier, _ client: ClientConfiguration) -> (String, Session) {
+    private func start(_ user: Identifier, _ client: ClientConfiguration, _ login: LoginRequest)
+        -> Started
+    {
         removeExpired()
         if entries.count >= settings.sessionsMax {
             // A user who logs in repeatedly ends only their own sessions.
@@ -115,15 +141,42 @@ actor SessionStore {
                 end(oldest.key)
             }
         }
-        let identity =
-            entries.values.map(\.session.identity)
-            .first { $0.view.configuration.credentials == client.credentials }
-            ?? Identity(client, runtime: runtime, settings)
         let (id, now) = (Self.randomToken(), SystemClock.monotonic())
-        let session = Session(user: user, csrfToken: Self.randomToken(), identity: identity)
-        entries[id] = Entry(session: session, expiry: now + Self.lifetime, lastUse: now)
-        if sweeper == nil { sweeper = Task { await sweep() } }
-        return (id, session)
+        let session = Session(
+            user: user, csrfToken: Self.randomToken(), identity: identity(of: user, client))
+        entries[id] = Entry(
+            session: session, login: login, expiry: now + Self.lifetime, lastUse: now)
+        if verifier == nil { verifier = Task { await verifyPeriodically() } }
+        return Started(
+            id: id, session: session,
+            deviceToken: throttle.deviceToken(of: user, fresh: Self.randomToken()))
+    }
+
+    /// Returns the user's identity with these credentials. A new one may end the least recently used.
+    private func identity(of user: Identifier, _ client: ClientConfiguration) -> Identity {
+        // Names are compared as bytes. Two users whose names are canonically equivalent have equal credentials.
+        let own = distinctIdentities(in: entries.values.filter { $0.session.user == user }).map(
+            \.session.identity)
+        let existing = own.first {
+            let known = $0.view.configuration
+            return known.credentials == client.credentials
+                && known.tls?.keyStore == client.tls?.keyStore
+        }
+        if let existing { return existing }
+        own.dropFirst(Self.identitiesPerUserMax - 1).forEach(endSessions)
+        return Identity(client, runtime: runtime, settings)
+    }
+
+    /// Returns the most recently used entry of each identity, in descending order of that time.
+    private func distinctIdentities(in all: [Entry]) -> [Entry] {
+        var seen: Set<ObjectIdentifier> = []
+        return all.sorted { $0.lastUse > $1.lastUse }.filter {
+            seen.insert(ObjectIdentifier($0.session.identity)).inserted
+        }
+    }
+
+    private func endSessions(of identity: Identity) {
+        for (id, entry) in entries where entry.session.identity === identity { end(id) }
     }
 
     private func removeExpired() {
@@ -132,13 +185,31 @@ actor SessionStore {
         where now >= entry.expiry || now - entry.lastUse >= settings.sessionTimeout { end(id) }
     }
 
-    /// Closes the connections of expired sessions even if no further request arrives.
-    private func sweep() async {
+    /// Ends the sessions that have expired or whose credentials were revoked. Brokers do not close the connections of
+    /// such credentials, unless `connections.max.reauth.ms` is set.
+    private func verifyPeriodically() async {
         while !entries.isEmpty {
-            do { try await Task.sleep(for: Self.sweepInterval) } catch { break }
+            do { try await Task.sleep(for: Self.verificationInterval) } catch { break }
             removeExpired()
+            for entry in distinctIdentities(in: Array(entries.values)) where await isRevoked(entry)
+            {
+                log.info("consoleSessionRevoked", ["principal": entry.session.principal])
+                endSessions(of: entry.session.identity)
+            }
         }
-        sweeper = nil
+        verifier = nil
+    }
+
+    /// Returns false while the cluster is unavailable, because that is when operators need their sessions most.
+    private func isRevoked(_ entry: Entry) async -> Bool {
+        let client = entry.session.identity.view.configuration
+        do {
+            _ = try await entry.login.resolve(
+                client, node: settings.node, transport: runtime.transport)
+            return try await !isAccepted(client)
+        } catch {
+            return APIError(error).code == .loginFailed
+        }
     }
 
     /// Returns 244 bits from the kernel's random number generator as URL-safe text.

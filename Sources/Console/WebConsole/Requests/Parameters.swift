@@ -1,6 +1,7 @@
 internal import Bytes
 internal import HTTPRouting
 internal import Model
+internal import Synchronization
 internal import TextFormats
 
 /// The query parameters of a GET request, or the members of a JSON object in a POST request.
@@ -10,7 +11,15 @@ struct Parameters: Sendable {
     /// The maximum length of a name in bytes, which is that of a string in the Kafka protocol.
     private static let nameBytesMax = Int(Int16.max)
 
+    private final class NameList: Sendable {
+        let names = Mutex<[String]>([])
+    }
+
     let values: JSONValue
+    private let read = NameList()
+
+    /// The names of the parameters that the accessors have looked up, in order.
+    var namesRead: [String] { read.names.withLock { $0 } }
 
     init(_ request: HTTPRequest) throws(APIError) {
         guard request.method == "POST" else {
@@ -39,7 +48,8 @@ struct Parameters: Sendable {
     }
 
     private func value(_ name: String) -> JSONValue? {
-        values[name].flatMap { $0 == .null ? nil : $0 }
+        read.names.withLock { if !$0.contains(name) { $0.append(name) } }
+        return values[name].flatMap { $0 == .null ? nil : $0 }
     }
 
     private func required<T>(_ name: String, _ value: T?) throws(APIError) -> T {

@@ -36,6 +36,8 @@ struct Route: Sendable {
         case read
         /// A read of records, of which only a few may run at the same time.
         case scan
+        /// A read of many records, of which even fewer may run at the same time.
+        case export
         /// A change. A read-only console rejects it, and the audit log records it.
         case write
         /// A change that also needs confirmation. The function returns the expected value, or nil if none is needed.
@@ -72,7 +74,7 @@ struct Route: Sendable {
         get("topics") { try await $0.topics() }
         get("topic") { try await $0.topic() }
         router.add("GET", "/api/records", Route(effect: .scan) { try await $0.records() })
-        router.add("GET", "/api/records/export", Route(effect: .scan) { try await $0.export() })
+        router.add("GET", "/api/records/export", Route(effect: .export) { try await $0.export() })
         get("groups") { try await $0.groups() }
         get("group") { try await $0.group() }
         router.add(

@@ -7,18 +7,24 @@ extension ConsoleSettings {
     /// Reads the `console.*` settings of a node. Returns nil if the node serves no console.
     ///
     /// - Parameters:
+    ///   - principal: Returns the principal that the node assigns to a credential, or nil if it assigns none.
     ///   - brokerEndpoints: Returns the advertised listeners of all registered brokers.
     ///   - recentChanges: Returns the changes that the node has replayed from the metadata log.
     public init?(
-        of node: NodeConfiguration, brokerEndpoints: @escaping @Sendable () async -> [Endpoint],
+        of node: NodeConfiguration,
+        principal: @escaping @Sendable (LoginCredential) async -> Identifier?,
+        brokerEndpoints: @escaping @Sendable () async -> [Endpoint],
         recentChanges: @escaping @Sendable () async -> ClusterChangeLog
     ) throws(ConfigError) {
         let settings = node.settings
         guard let listener = node.httpListener, settings.flag("console.enable") else { return nil }
         let stores = try Self.stores { settings.text($0) }
+        let isConfidential = stores.https != nil || listener.host.isLoopbackHost
         self.init(boundHost: listener.host) {
-            ListenerChoice(node: node, trustStore: stores.trust.trustStore, await brokerEndpoints())
-                .access
+            ListenerChoice(
+                node: node, trustStore: stores.trust.trustStore, isConfidential: isConfidential,
+                registered: await brokerEndpoints()
+            ).access
         }
         allowsWrites = settings.text("console.allow.writes").flatMap(Bool.init)
         let advertised = node.advertisedListeners + node.advertisedControllerListeners
@@ -34,7 +40,8 @@ extension ConsoleSettings {
         self.node = Node(
             id: node.nodeID,
             roles: (node.isBroker ? ["broker"] : []) + (node.isController ? ["controller"] : []),
-            recentChanges: recentChanges, localAddresses: Self.localAddresses(of: node))
+            recentChanges: recentChanges, principal: principal,
+            localAddresses: Self.localAddresses(of: node))
     }
 
     /// Reads the `console.ssl.*` settings.
@@ -85,92 +92,5 @@ extension ConsoleSettings {
                 host: isWildcard ? "127.0.0.1" : bound.host, port: bound.port)
         }
         return addresses
-    }
-}
-
-/// Selects the broker listener to which a node's console connects.
-///
-/// If any listener authenticates its clients, the console never uses one that does not. An unauthenticated
-/// inter-broker listener usually belongs to a super user, so it would bypass every ACL.
-private struct ListenerChoice {
-    let node: NodeConfiguration
-    let trustStore: TLSSettings.Store?
-    /// The node's own endpoints, followed by those of all registered brokers.
-    let endpoints: [Endpoint]
-
-    init(node: NodeConfiguration, trustStore: TLSSettings.Store?, _ registered: [Endpoint]) {
-        (self.node, self.trustStore) = (node, trustStore)
-        endpoints = (node.isBroker ? node.advertisedListeners : []) + registered
-    }
-
-    var access: ClusterAccess {
-        let name = node.settings.text("console.listener.name")?.uppercased() ?? ""
-        guard name.isEmpty else {
-            return endpoints.first { $0.listener == name }.map(access)
-                ?? .unavailable(
-                    "No broker has the listener \(name). Correct console.listener.name.")
-        }
-        // Brokers must be able to reach the inter-broker listener, which is not true of the others.
-        let ordered = endpoints.filter { $0.listener == node.interBrokerListener } + endpoints
-        let chosen =
-            ordered.first { !mechanisms(of: $0).isEmpty } ?? ordered.first(where: authenticates)
-            ?? ordered.first
-        return chosen.map(access)
-            ?? .unavailable(
-                "This node is a controller, and no broker has registered yet. The console reads its "
-                    + "data from the brokers.")
-    }
-
-    private func isOwn(_ endpoint: Endpoint) -> Bool {
-        node.brokerListeners.contains { $0.listener == endpoint.listener }
-    }
-
-    private func mechanisms(of endpoint: Endpoint) -> [SASLMechanism] {
-        guard endpoint.securityProtocol.usesSASL else { return [] }
-        guard isOwn(endpoint) else { return ClusterAccess.loginMechanisms }
-        return ClusterAccess.loginMechanisms.filter(
-            node.settings.mechanisms(of: endpoint.listener).contains)
-    }
-
-    /// The registration of another node's TLS listener does not show whether it requires certificates.
-    private func authenticates(_ endpoint: Endpoint) -> Bool {
-        guard endpoint.securityProtocol == .ssl else { return endpoint.securityProtocol.usesSASL }
-        guard isOwn(endpoint) else { return true }
-        do {
-            return try node.tlsSettings(of: endpoint.listener).clientCertificate != .none
-        } catch {
-            return true
-        }
-    }
-
-    private func access(through endpoint: Endpoint) -> ClusterAccess {
-        let servers = endpoints.filter { $0.listener == endpoint.listener && $0.port != 0 }
-        guard !servers.isEmpty else { return .unavailable("The broker has not registered yet.") }
-        var client = ClientConfiguration(
-            bootstrapServers: servers.map { ServerAddress(host: $0.host, port: $0.port) })
-        if endpoint.securityProtocol.isEncrypted {
-            do { client.tls = try clientTLS(of: endpoint) } catch {
-                return .unavailable("\(error)")
-            }
-        }
-        let mechanisms = mechanisms(of: endpoint)
-        guard mechanisms.isEmpty else { return .login(client, mechanisms: mechanisms) }
-        guard authenticates(endpoint) else { return .shared(client) }
-        return .unavailable(
-            "The listener \(endpoint.listener) may authenticate clients by certificate or Kerberos, "
-                + "which a browser cannot do through the console. "
-                + (node.isBroker ? "Add a listener with SCRAM" : "Open the console of a broker")
-                + ", or run martlet console with your own credentials.")
-    }
-
-    private func clientTLS(of endpoint: Endpoint) throws(ConfigError) -> TLSSettings {
-        var tls = try node.tlsSettings(of: endpoint.listener)
-        // On a SASL listener, the certificate does not determine the principal.
-        if !endpoint.securityProtocol.usesSASL || tls.clientCertificate != .required {
-            (tls.keyStore, tls.keyPassword) = (nil, nil)
-        }
-        (tls.clientCertificate, tls.verifiesOwnCertificate) = (.none, false)
-        tls.trustStore = trustStore ?? tls.trustStore
-        return tls
     }
 }

@@ -11,6 +11,8 @@ public struct ConsoleSettings: Sendable {
         let roles: [String]
         /// Returns the changes that the node has replayed from the metadata log.
         let recentChanges: @Sendable () async -> ClusterChangeLog
+        /// Returns the principal that the brokers assign to a credential, or nil if they assign none.
+        let principal: @Sendable (LoginCredential) async -> Identifier?
         /// The addresses on which the node listens, by the advertised addresses that lead to them.
         let localAddresses: [ServerAddress: ServerAddress]
     }
@@ -45,10 +47,7 @@ public struct ConsoleSettings: Sendable {
     }
 
     /// True if only processes on this machine can connect to the HTTP listener.
-    public var isBoundToLoopback: Bool {
-        boundHost == "localhost" || boundHost == "::1"
-            || (boundHost.hasPrefix("127.") && boundHost.isIPv4Address)
-    }
+    public var isBoundToLoopback: Bool { boundHost.isLoopbackHost }
 
     /// Returns the address at which a browser on the same machine finds the console.
     public func url(port: UInt16) -> String {
@@ -75,23 +74,27 @@ public struct ConsoleSettings: Sendable {
 public enum ClusterAccess: Sendable {
     /// All users share one identity.
     case shared(ClientConfiguration)
-    /// Each user logs in with one of the mechanisms. The configuration contains no credentials.
-    case login(ClientConfiguration, mechanisms: [SASLMechanism])
+    /// Each user logs in with one of the methods. The configuration contains no credentials.
+    case login(ClientConfiguration, methods: [LoginMethod])
     /// The console cannot connect. The text states why, and what to do.
     case unavailable(String)
 
-    /// The mechanisms with which a browser can log in, in order of preference.
+    /// The SASL mechanisms with which a browser can log in, in order of preference.
     public static let loginMechanisms: [SASLMechanism] = [
         .scram(.sha512), .scram(.sha256), .plain, .oauthBearer,
     ]
 
-    var mechanisms: [SASLMechanism] {
-        guard case .login(_, let mechanisms) = self else { return [] }
-        return mechanisms
+    var loginMethods: [LoginMethod] {
+        guard case .login(_, let methods) = self else { return [] }
+        return methods
     }
 }
 
 extension String {
+    var isLoopbackHost: Bool {
+        self == "localhost" || self == "::1" || (hasPrefix("127.") && isIPv4Address)
+    }
+
     /// True for an IPv4 address in dotted-decimal notation.
     var isIPv4Address: Bool {
         let parts = split(separator: ".", omittingEmptySubsequences: false)

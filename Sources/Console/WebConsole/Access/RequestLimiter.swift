@@ -1,0 +1,36 @@
+internal import Model
+
+/// Limits the API requests that run at the same time. It performs no I/O.
+///
+/// A user who has logged in may use half of each limit, so that one user cannot keep the others out.
+struct RequestLimiter {
+    /// The kinds of requests, by the memory that they need.
+    enum Kind {
+        case ordinary, scan, export
+
+        var concurrencyMax: Int {
+            switch self {
+            case .ordinary: 64
+            case .scan: 8
+            case .export: 2
+            }
+        }
+    }
+
+    /// The users of the running requests. Nil is the visitor of a cluster without authentication.
+    private var running: [Kind: [Identifier?]] = [:]
+
+    /// Returns false if a limit has been reached. Otherwise the caller must call `end`.
+    mutating func begin(_ kind: Kind, by user: Identifier?) -> Bool {
+        let users = running[kind] ?? []
+        guard users.count < kind.concurrencyMax,
+            user == nil || users.count(where: { $0 == user }) < kind.concurrencyMax / 2
+        else { return false }
+        running[kind, default: []].append(user)
+        return true
+    }
+
+    mutating func end(_ kind: Kind, by user: Identifier?) {
+        if let index = running[kind]?.firstIndex(of: user) { running[kind]?.remove(at: index) }
+    }
+}

@@ -1,0 +1,44 @@
+internal import Telemetry
+internal import TextFormats
+
+/// The description of a request in the audit log.
+///
+/// A user must not be able to disguise an action. The log therefore contains only the parameters that the route has
+/// read, each in a field of its own, because the logger truncates long fields.
+extension Parameters {
+    /// The parameters that contain secrets or record data.
+    private static let unlogged: Set = ["password", "key", "value", "headers", "confirm"]
+    /// The parameters that name a resource, in order of precedence.
+    private static let targets = ["name", "id", "topic", "principal"]
+    private static let nestedScalarsMax = 100
+
+    /// Returns the name of the resource that the request is about.
+    ///
+    /// - Parameter hasSucceeded: False if the route may have failed before it read that name.
+    func auditTarget(hasSucceeded: Bool) -> String {
+        let candidates =
+            Self.targets.filter(namesRead.contains) + (hasSucceeded ? [] : Self.targets)
+        return candidates.lazy.compactMap { values[$0]?.string }.first ?? ""
+    }
+
+    /// Appends a field `request.NAME` for each parameter.
+    func appendAuditFields(to fields: inout LogFields) {
+        for name in namesRead where !Self.unlogged.contains(name) {
+            guard var value = values[name] else { continue }
+            // A connector's configuration can contain secrets under any name.
+            if name == "config" { value = (value.members ?? []).map(\.name).json }
+            fields.append("request.\(name)", value.string ?? Self.abbreviated(value).text())
+        }
+    }
+
+    /// Shortens the strings and numbers in a value, so that a long one does not displace the rest.
+    private static func abbreviated(_ value: JSONValue) -> JSONValue {
+        if let elements = value.array { return .array(elements.map(abbreviated)) }
+        if let members = value.members {
+            return object(entries: members.map { ($0.name, abbreviated($0.value)) })
+        }
+        let scalars = (value.string ?? value.text()).unicodeScalars
+        return scalars.count <= nestedScalarsMax
+            ? value : .string(String(scalars.prefix(nestedScalarsMax)) + "…")
+    }
+}

@@ -1,0 +1,133 @@
+internal import Client
+internal import Configuration
+internal import Model
+
+/// Selects the broker listener to which a node's console connects.
+///
+/// If any listener authenticates its clients, the console never uses one that does not. An unauthenticated
+/// inter-broker listener usually belongs to a super user, so it would bypass every ACL.
+struct ListenerChoice {
+    let node: NodeConfiguration
+    let trustStore: TLSSettings.Store?
+    /// Whether the console uses HTTPS or a loopback address. Only then does it accept private keys.
+    let isConfidential: Bool
+    /// The endpoints of all registered brokers.
+    let registered: [Endpoint]
+
+    private var endpoints: [Endpoint] {
+        (node.isBroker ? node.advertisedListeners : []) + registered
+    }
+
+    var access: ClusterAccess {
+        let name = node.settings.text("console.listener.name")?.uppercased() ?? ""
+        guard name.isEmpty else {
+            return endpoints.first { $0.listener == name }.map(access)
+                ?? .unavailable(
+                    "No broker has the listener \(name). Correct console.listener.name.")
+        }
+        // Brokers must be able to reach the inter-broker listener, which is not true of the others.
+        let ordered = endpoints.filter { $0.listener == node.interBrokerListener } + endpoints
+        let chosen =
+            ordered.first { !saslMethods(of: $0).isEmpty } ?? ordered.first(
+                where: requestsCertificates)
+            ?? ordered.first(where: authenticates) ?? ordered.first
+        return chosen.map(access)
+            ?? .unavailable(
+                "This node is a controller, and no broker has registered yet. The console reads its "
+                    + "data from the brokers.")
+    }
+
+    private func isOwn(_ endpoint: Endpoint) -> Bool {
+        node.brokerListeners.contains { $0.listener == endpoint.listener }
+    }
+
+    private func saslMethods(of endpoint: Endpoint) -> [LoginMethod] {
+        guard endpoint.securityProtocol.usesSASL else { return [] }
+        let enabled =
+            isOwn(endpoint)
+            ? node.settings.mechanisms(of: endpoint.listener) : ClusterAccess.loginMechanisms
+        let claim = node.settings.text(
+            "sasl.oauthbearer.sub.claim.name", of: endpoint.listener, by: .oauthBearer)
+        let usable = ClusterAccess.loginMechanisms.filter(enabled.contains)
+        let methods = usable.map { LoginMethod($0, subjectClaim: claim) }
+        guard node.settings.text("delegation.token.secret.key")?.isEmpty == false,
+            case .scram(let scram)? = usable.first
+        else { return methods }
+        // The form preselects the first method. The users of a Kerberos cluster usually have no password for it.
+        return enabled.contains(.gssapi)
+            ? [.delegationToken(scram)] + methods : methods + [.delegationToken(scram)]
+    }
+
+    private func requestsCertificates(_ endpoint: Endpoint) -> Bool {
+        endpoint.securityProtocol == .ssl && isOwn(endpoint) && authenticates(endpoint)
+    }
+
+    /// The registration of another node's TLS listener does not show whether it requires certificates.
+    private func authenticates(_ endpoint: Endpoint) -> Bool {
+        guard endpoint.securityProtocol == .ssl else { return endpoint.securityProtocol.usesSASL }
+        guard isOwn(endpoint) else { return true }
+        do {
+            return try node.tlsSettings(of: endpoint.listener).clientCertificate != .none
+        } catch {
+            return true
+        }
+    }
+
+    private func access(through endpoint: Endpoint) -> ClusterAccess {
+        let servers = endpoints.filter { $0.listener == endpoint.listener && $0.port != 0 }
+        guard !servers.isEmpty else { return .unavailable("The broker has not registered yet.") }
+        var client = ClientConfiguration(
+            bootstrapServers: servers.map { ServerAddress(host: $0.host, port: $0.port) })
+        if endpoint.securityProtocol.isEncrypted {
+            do { client.tls = try clientTLS(of: endpoint) } catch {
+                return .unavailable("\(error)")
+            }
+        }
+        let methods = saslMethods(of: endpoint)
+        guard methods.isEmpty else { return .login(client, methods: methods) }
+        guard authenticates(endpoint) else { return .shared(client) }
+        guard requestsCertificates(endpoint), isConfidential else {
+            return .unavailable(remedy(for: endpoint))
+        }
+        do {
+            let authorities = try node.tlsSettings(of: endpoint.listener).trustStore
+            return .login(
+                client,
+                methods: [.certificate(listener: endpoint.listener, trustStore: authorities)])
+        } catch {
+            return .unavailable("\(error)")
+        }
+    }
+
+    /// Returns the reason why no user can log in through a listener that authenticates, and what to do.
+    private func remedy(for endpoint: Endpoint) -> String {
+        let (name, address) = (
+            endpoint.listener, HostAndPort(host: endpoint.host, port: endpoint.port)
+        )
+        let cause =
+            if !isOwn(endpoint) {
+                "This node does not have the listener \(name), so it cannot verify client certificates for it. "
+                    + "Open the console of a broker that has it."
+            } else if endpoint.securityProtocol.usesSASL {
+                "The listener \(name) accepts only Kerberos. To log in here with a delegation token, add "
+                    + "SCRAM-SHA-512 to its sasl.enabled.mechanisms and set delegation.token.secret.key on all nodes."
+            } else {
+                "The listener \(name) accepts only client certificates, and the console accepts a private key "
+                    + "only over HTTPS. Set console.ssl.keystore.location and restart the node."
+            }
+        return cause
+            + " You can also run the console on your own machine, with your own credentials: "
+            + "martlet console --bootstrap-server \(address) --command-config client.properties"
+    }
+
+    private func clientTLS(of endpoint: Endpoint) throws(ConfigError) -> TLSSettings {
+        var tls = try node.tlsSettings(of: endpoint.listener)
+        // On a SASL listener, the certificate does not determine the principal.
+        if !endpoint.securityProtocol.usesSASL || tls.clientCertificate != .required {
+            (tls.keyStore, tls.keyPassword) = (nil, nil)
+        }
+        (tls.clientCertificate, tls.verifiesOwnCertificate) = (.none, false)
+        tls.trustStore = trustStore ?? tls.trustStore
+        return tls
+    }
+}
