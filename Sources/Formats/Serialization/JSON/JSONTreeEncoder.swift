@@ -39,23 +39,26 @@ extension Dictionary: UnorderedCollection {
 }
 
 /// An `Encoder` that builds a `JSONNode`.
-struct JSONTreeEncoder: Encoder {
+struct JSONTreeEncoder: TreeEncoder {
     let node: JSONNode
     let codingPath: [any CodingKey]
-    var userInfo: [CodingUserInfoKey: Any] { [:] }
+    var elementCount: Int { node.elements?.count ?? 0 }
 
-    func container<Key: CodingKey>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
-        KeyedEncodingContainer(ObjectContainer(encoder: self))
+    func beginArray() { node.elements = node.elements ?? [] }
+
+    func appendElement(codingPath: [any CodingKey]) -> JSONTreeEncoder {
+        let child = JSONNode()
+        node.elements?.append(child)
+        return JSONTreeEncoder(node: child, codingPath: codingPath)
     }
 
-    func unkeyedContainer() -> any UnkeyedEncodingContainer {
-        if node.elements == nil { node.elements = [] }
-        return ArrayContainer(encoder: self)
+    func member(_ key: some CodingKey) -> JSONTreeEncoder {
+        let child = node.members[key.stringValue] ?? JSONNode()
+        node.members[key.stringValue] = child
+        return JSONTreeEncoder(node: child, codingPath: codingPath + [key])
     }
 
-    func singleValueContainer() -> any SingleValueEncodingContainer {
-        ValueContainer(encoder: self)
-    }
+    func encodeNull() { node.scalar = .null }
 
     func encodeValue<Value: Encodable>(_ value: Value) throws {
         // The limit is the parser's, so that every serialized value can be deserialized.
@@ -81,65 +84,5 @@ struct JSONTreeEncoder: Encoder {
                 node.sortElements(width: type.entryWidth)
             }
         }
-    }
-}
-
-private struct ValueContainer: SingleValueEncodingContainer {
-    let encoder: JSONTreeEncoder
-    var codingPath: [any CodingKey] { encoder.codingPath }
-
-    func encodeNil() { encoder.node.scalar = .null }
-    func encode(_ value: some Encodable) throws { try encoder.encodeValue(value) }
-}
-
-private struct ArrayContainer: UnkeyedEncodingContainer {
-    let encoder: JSONTreeEncoder
-    var codingPath: [any CodingKey] { encoder.codingPath }
-    var count: Int { encoder.node.elements?.count ?? 0 }
-
-    private func next() -> JSONTreeEncoder {
-        let child = JSONTreeEncoder(
-            node: JSONNode(), codingPath: codingPath + [JSONKey(intValue: count)])
-        encoder.node.elements?.append(child.node)
-        return child
-    }
-
-    func encodeNil() { next().node.scalar = .null }
-    func encode(_ value: some Encodable) throws { try next().encodeValue(value) }
-    func nestedUnkeyedContainer() -> any UnkeyedEncodingContainer { next().unkeyedContainer() }
-    func superEncoder() -> any Encoder { next() }
-
-    func nestedContainer<Nested: CodingKey>(keyedBy type: Nested.Type)
-        -> KeyedEncodingContainer<Nested>
-    {
-        next().container(keyedBy: type)
-    }
-}
-
-private struct ObjectContainer<Key: CodingKey>: KeyedEncodingContainerProtocol {
-    let encoder: JSONTreeEncoder
-    var codingPath: [any CodingKey] { encoder.codingPath }
-
-    private func member(_ key: some CodingKey) -> JSONTreeEncoder {
-        let node = encoder.node.members[key.stringValue] ?? JSONNode()
-        encoder.node.members[key.stringValue] = node
-        return JSONTreeEncoder(node: node, codingPath: codingPath + [key])
-    }
-
-    func encodeNil(forKey key: Key) { member(key).node.scalar = .null }
-    func encode(_ value: some Encodable, forKey key: Key) throws {
-        try member(key).encodeValue(value)
-    }
-    func superEncoder() -> any Encoder { member(JSONKey.super) }
-    func superEncoder(forKey key: Key) -> any Encoder { member(key) }
-
-    func nestedUnkeyedContainer(forKey key: Key) -> any UnkeyedEncodingContainer {
-        member(key).unkeyedContainer()
-    }
-
-    func nestedContainer<Nested: CodingKey>(keyedBy type: Nested.Type, forKey key: Key)
-        -> KeyedEncodingContainer<Nested>
-    {
-        member(key).container(keyedBy: type)
     }
 }

@@ -15,7 +15,7 @@ extension Serde where Value: Codable & SendableMetatype {
                 return Array(root.json.text().utf8)
             },
             deserialize: { bytes, _ in
-                try JSONTreeDecoder(json: parseJSON(bytes), codingPath: []).decodeValue(Value.self)
+                try JSONTreeDecoder(parseJSON(bytes)).decode(Value.self)
             })
     }
 }

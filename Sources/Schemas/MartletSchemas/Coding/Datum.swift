@@ -41,21 +41,6 @@ enum Datum {
     }
 }
 
-/// The key of an array element or of a superclass.
-struct DatumKey: CodingKey {
-    static let `super` = DatumKey(stringValue: "super")
-
-    let stringValue: String
-    var intValue: Int?
-
-    init(stringValue: String) { self.stringValue = stringValue }
-
-    init(intValue: Int) {
-        stringValue = String(intValue)
-        self.intValue = intValue
-    }
-}
-
 /// A value that does not match its schema. Each enclosing record adds its field as the error propagates.
 struct MappingError: Error, CustomStringConvertible {
     private let reason: String

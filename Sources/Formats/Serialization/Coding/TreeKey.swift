@@ -1,6 +1,6 @@
 /// A coding key for an array index or for the member that holds a superclass's fields.
-struct JSONKey: CodingKey {
-    static let `super` = JSONKey(stringValue: "super")
+struct TreeKey: CodingKey {
+    static let `super` = TreeKey(stringValue: "super")
 
     let stringValue: String
     let intValue: Int?
