@@ -339,6 +339,33 @@ class HostileInput(SchemaCase):
         for text, cause in cases:
             self.assertIn(cause, self.call("parse", of(text)).get("schemaError", ""))
 
+    def test_options_cannot_exhaust_the_stack_of_libprotobuf(self):
+        head = (
+            'syntax = "proto2"; import "google/protobuf/descriptor.proto";'
+            "message M0 { optional M0 o = 1; optional int32 i = 2; optional M1 next = 3; }"
+            "extend google.protobuf.FileOptions { optional M0 x = 5000; }"
+        )
+        short = head + "message M1 {}"
+        chain = "".join(f"message M{n} {{ optional M{n + 1} next = 1; }}" for n in range(1, 30_000))
+
+        def descriptor_with_option(value):
+            file = descriptor_pb2.FileDescriptorProto.FromString(
+                base64.b64decode(self.call("parse", of(short))["serialized"])
+            )
+            file.options.uninterpreted_option.add(aggregate_value=value).name.add(name_part="x", is_extension=True)
+            return base64.b64encode(file.SerializeToString()).decode()
+
+        cases = [
+            (short + ("option (x)" + ".o" * 40_000 + ".i = 1;") * 2, "parts"),
+            (short + "option (y) = 1;" * 201, "200 options"),
+            (short + "option (x) = {" + "o < ]" * 100 + "};", "levels deep"),
+            (head + chain + "message M30000 {} option (x) = {};", "4000 messages"),
+            (descriptor_with_option("o {" * 100_000 + "}" * 100_000), "levels deep"),
+            (descriptor_with_option("o { # }\n" * 100_000 + "}" * 100_000), "levels deep"),
+        ]
+        for text, cause in cases:
+            self.assertIn(cause, self.call("parse", of(text)).get("schemaError", ""))
+
     def test_payloads_with_false_lengths_deep_nesting_or_huge_defaults_are_rejected(self):
         recursive = proto3("message M { M m = 1; string s = 2; }")
         nested = b""

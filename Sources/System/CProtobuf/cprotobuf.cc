@@ -9,6 +9,7 @@
 #include <google/protobuf/field_mask.pb.h>
 #include <google/protobuf/io/tokenizer.h>
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
+#include <google/protobuf/reflection.h>
 #include <google/protobuf/struct.pb.h>
 #include <google/protobuf/timestamp.pb.h>
 #include <google/protobuf/wrappers.pb.h>
@@ -20,17 +21,24 @@ namespace pb = google::protobuf;
 
 struct cprotobuf_compiler {
     pb::DescriptorPool pool;
+    // The number of messages in the pool.
+    int message_count = 0;
     std::string output;
 };
 
 namespace {
 
 // libprotobuf's parser is recursive and has no depth limit.
-constexpr int depth_max = 32;
+constexpr size_t depth_max = 32;
 // The linker stores the full name of every element, and compares each range with every other range and field.
 constexpr size_t full_name_max = 512;
 constexpr int ranges_max = 500;
 constexpr int imports_max = 1000;
+// The linker compares each option of an element with the earlier ones, and recurses along the parts of its name.
+constexpr int options_max = 200;
+constexpr int option_name_parts_max = 16;
+// To interpret an option, libprotobuf recurses through all messages that the option's type can reach.
+constexpr int messages_max = 4000;
 
 // Keeps the first error of the parser or the linker.
 struct FirstError : pb::io::ErrorCollector, pb::DescriptorPool::ErrorCollector {
@@ -51,19 +59,22 @@ void require(bool condition, const std::string &message) {
     if (!condition) throw std::runtime_error(message);
 }
 
-void check_depth(const std::string &text) {
+// .proto files have comments in the style of C++. The values of options have them in the style of the shell.
+void check_depth(const std::string &text, pb::io::Tokenizer::CommentStyle comments) {
     pb::io::ArrayInputStream stream(text.data(), static_cast<int>(text.size()));
     FirstError error;
     pb::io::Tokenizer tokens(&stream, &error);
-    int braces = 0, others = 0;
+    tokens.set_comment_style(comments);
+    // The closing brackets that are expected, innermost last.
+    std::string expected;
     while (tokens.Next()) {
         if (tokens.current().type != pb::io::Tokenizer::TYPE_SYMBOL) continue;
         char symbol = tokens.current().text[0];
-        if (symbol == '{') braces++;
-        if (symbol == '}' && braces > 0) braces--;
-        if (symbol == '<' || symbol == '[') others++;
-        if ((symbol == '>' || symbol == ']') && others > 0) others--;
-        if (braces + others > depth_max) {
+        if (symbol == '{') expected += '}';
+        if (symbol == '[') expected += ']';
+        if (symbol == '<') expected += '>';
+        if (!expected.empty() && symbol == expected.back()) expected.pop_back();
+        if (expected.size() > depth_max) {
             throw std::runtime_error("the file is nested more than " + std::to_string(depth_max) + " levels deep");
         }
     }
@@ -72,7 +83,7 @@ void check_depth(const std::string &text) {
 }
 
 pb::FileDescriptorProto parse(const std::string &text) {
-    check_depth(text);
+    check_depth(text, pb::io::Tokenizer::CPP_COMMENT_STYLE);
     pb::io::ArrayInputStream stream(text.data(), static_cast<int>(text.size()));
     // Stops at the first error, because the parser's recovery skips closing braces and so defeats the depth check.
     struct : FirstError {
@@ -107,15 +118,33 @@ template <typename Visitor> void walk(pb::Message &element, const std::string &n
     }
 }
 
-void check_sizes(pb::FileDescriptorProto &file) {
+void check_options(const pb::Message &element) {
+    const pb::FieldDescriptor *field = element.GetDescriptor()->FindFieldByName("options");
+    if (!field || !element.GetReflection()->HasField(element, field)) return;
+    const pb::Message &options = element.GetReflection()->GetMessage(element, field);
+    auto list = options.GetReflection()->GetRepeatedFieldRef<pb::UninterpretedOption>(
+        options, options.GetDescriptor()->FindFieldByName("uninterpreted_option"));
+    require(list.size() <= options_max, "an element has more than " + std::to_string(options_max) + " options");
+    for (const pb::UninterpretedOption &option : list) {
+        require(option.name_size() <= option_name_parts_max,
+                "the name of an option has more than " + std::to_string(option_name_parts_max) + " parts");
+        // A descriptor in Base64 has not passed through `parse`.
+        check_depth(option.aggregate_value(), pb::io::Tokenizer::SH_COMMENT_STYLE);
+    }
+}
+
+// Checks the limits of a file, and adds its messages to `message_count`.
+void check_sizes(pb::FileDescriptorProto &file, int &message_count) {
     require(file.dependency_size() <= imports_max,
             "the file has more than " + std::to_string(imports_max) + " imports");
-    walk(file, file.package(), [](pb::Message &element, const std::string &name) {
+    walk(file, file.package(), [&](pb::Message &element, const std::string &name) {
         if (name.size() > full_name_max) {
             throw std::runtime_error("a full name is longer than " + std::to_string(full_name_max) + " bytes");
         }
+        check_options(element);
         int ranges = 0;
         if (auto *message = dynamic_cast<pb::DescriptorProto *>(&element)) {
+            message_count++;
             ranges = message->reserved_range_size() + message->extension_range_size();
         } else if (auto *enumeration = dynamic_cast<pb::EnumDescriptorProto *>(&element)) {
             ranges = enumeration->reserved_range_size();
@@ -125,6 +154,8 @@ void check_sizes(pb::FileDescriptorProto &file) {
                                      " reserved and extension ranges");
         }
     });
+    require(message_count <= messages_max,
+            "the schema and its references have more than " + std::to_string(messages_max) + " messages");
 }
 
 // Removes the imports that are not in the pool, and returns the first of them. Confluent's registry also accepts such
@@ -169,8 +200,8 @@ void remove_unknown_options(pb::FileDescriptorProto &file) {
     });
 }
 
+// The file must have passed `check_sizes`.
 const pb::FileDescriptor &link(pb::FileDescriptorProto file, const std::string &name, pb::DescriptorPool &pool) {
-    check_sizes(file);
     file.set_name(name);
     std::string missing = remove_missing_imports(file, pool);
     FirstError first, second;
@@ -184,8 +215,8 @@ const pb::FileDescriptor &link(pb::FileDescriptorProto file, const std::string &
 
 // Map entries remain messages of their own, because the clients that register descriptors count them in message
 // indexes.
-pb::FileDescriptorProto decompile(pb::FileDescriptorProto file, const pb::DescriptorPool &pool) {
-    check_sizes(file);
+pb::FileDescriptorProto decompile(pb::FileDescriptorProto file, const pb::DescriptorPool &pool, int message_count) {
+    check_sizes(file, message_count);
     std::set<std::string> map_entries;
     walk(file, "", [&](pb::Message &element, const std::string &name) {
         auto *message = dynamic_cast<pb::DescriptorProto *>(&element);
@@ -230,12 +261,16 @@ pb::FileDescriptorProto well_known(const std::string &name) {
     throw std::runtime_error("not a well-known file");
 }
 
-pb::FileDescriptorProto run(pb::DescriptorPool &pool, CProtobufStep step, const std::string &name,
+pb::FileDescriptorProto run(cprotobuf_compiler &compiler, CProtobufStep step, const std::string &name,
                             const std::string &input) {
     switch (step) {
     case CProtobufStepParse: return parse(input);
-    case CProtobufStepDecompile: return decompile(decode(input), pool);
-    case CProtobufStepLink: return encode(link(decode(input), name, pool));
+    case CProtobufStepDecompile: return decompile(decode(input), compiler.pool, compiler.message_count);
+    case CProtobufStepLink: {
+        pb::FileDescriptorProto file = decode(input);
+        check_sizes(file, compiler.message_count);
+        return encode(link(std::move(file), name, compiler.pool));
+    }
     case CProtobufStepWellKnown: return well_known(name);
     }
     throw std::logic_error("unknown step");
@@ -254,7 +289,7 @@ void cprotobuf_free(cprotobuf_compiler *compiler) { delete compiler; }
 int32_t cprotobuf_run(cprotobuf_compiler *compiler, CProtobufStep step, const char *name, const uint8_t *input,
                       size_t length) {
     try {
-        compiler->output = run(compiler->pool, step, name, std::string(input, input + length)).SerializeAsString();
+        compiler->output = run(*compiler, step, name, std::string(input, input + length)).SerializeAsString();
         return 1;
     } catch (const std::exception &error) {
         compiler->output = error.what();
