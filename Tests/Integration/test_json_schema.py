@@ -137,6 +137,10 @@ class Compatibility(SchemaCase):
         self.assertEqual(self.compare(old, of(closed({"b": STRING})), "LENIENT"), [])
         self.assertNotEqual(self.compare(old, of(record({"b": STRING}, required=["b"])), "LENIENT"), [])
 
+    def test_a_list_cannot_become_a_tuple(self):
+        found = self.compare(of({"type": "array", "items": INTEGER}), of({"type": "array", "items": [INTEGER]}))
+        self.assertEqual([entry["kind"] for entry in found], ["ITEM_ADDED_TO_OPEN_CONTENT_MODEL"])
+
     def test_a_change_in_a_reference_is_found(self):
         root = record({"address": {"$ref": "address.json"}})
         old, new = (
@@ -210,6 +214,10 @@ class HostileInput(SchemaCase):
             ({"anyOf": [True] * 60_000}, "50000 subschemas"),
             (record({"a" * 3000: {}}), "longer than"),
             ({"anyOf": [{"pattern": f"(?=a){index}"} for index in range(5000)]}, "too many patterns"),
+            (
+                {"x": [{"const": "a" * 500_000}], "anyOf": [{"$ref": "#/x/" + "0" * count} for count in range(1, 20)]},
+                "unknown keywords",
+            ),
         ]
         for text, cause in cases:
             self.assertIn(cause, self.call("parse", schema("JSON", text)).get("schemaError", ""))
@@ -231,6 +239,12 @@ class HostileInput(SchemaCase):
         chain = {f"d{level}": record({"a": {"$ref": f"#/definitions/d{level + 1}"}}) for level in range(2000)}
         deep = of({"definitions": {**chain, "d2000": {}}, "$ref": "#/definitions/d0"})
         self.assertEqual(self.compare(deep, deep)[0]["kind"], "COMPARISON_LIMIT_EXCEEDED")
+        patterns = {f"(.{{1,30}}a){{1,30}}z{index}": {} for index in range(10)}
+        old, new = (
+            of(record({f"{prefix * 1800}{index}": {} for index in range(10)}, patternProperties=patterns))
+            for prefix in "xy"
+        )
+        self.assertEqual([entry["kind"] for entry in self.compare(old, new)], ["COMPARISON_LIMIT_EXCEEDED"])
         wide = of({"oneOf": [closed({f"p{index}": STRING}) for index in range(1000)]})
         self.assertEqual(self.compare(wide, wide), [])
 

@@ -81,6 +81,16 @@ extension SchemaComparison {
                     try compare(old.prefix[index], new.prefix[index], in: found), at: .item(index))
             }
         }
+        if found.isCompatible, old.prefix.isEmpty,
+            case .partiallyOpen = contentModel(old.rest, found.writer.side),
+            new.prefix.contains(where: { schemas.facet($0, found.reader.side).kind != .anything })
+        {
+            // Confluent's registry judges a tuple's items without regard to the writer's `items`.
+            found.add(
+                "ITEM_ADDED_TO_OPEN_CONTENT_MODEL", at: "items",
+                "is a list in the writer's schema and a tuple in the reader's",
+                fix: "Keep one schema for all items.")
+        }
         try compareRemaining(old.rest, new.rest, at: .item(count), &found)
         try compareRemaining(old.ignoredRest, new.ignoredRest, at: .item(count), &found)
         found.compareBound("maxContains", kind: "MAX_CONTAINS", old.maxContains, new.maxContains)

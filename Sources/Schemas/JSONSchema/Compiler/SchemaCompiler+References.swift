@@ -106,6 +106,12 @@ extension SchemaCompiler {
             guard let next = element ?? json[segment] else { return nil }
             json = next
         }
+        pointerTargetsSize += json.text().utf8.count
+        guard pointerTargetsSize <= Self.sizeMax else {
+            throw SchemaError(
+                "the references point to more than \(Self.sizeMax) bytes inside unknown keywords. "
+                    + "Move their targets to `definitions`.")
+        }
         return try add(json, at: location, resource: resource)
     }
 

@@ -35,6 +35,8 @@ struct SchemaCompiler {
     /// The texts of the references that have not been compiled, by name.
     var documents: [String: String]
     var hasUnevaluatedKeywords = false
+    /// The size in bytes of the values that were compiled because a pointer leads to them. They may overlap.
+    var pointerTargetsSize = 0
     private(set) var work = 0
     private var size = 0
     private var patterns: [Identifier: SchemaPattern] = [:]

@@ -37,9 +37,8 @@ extension Validator {
     }
 
     mutating func matches(_ text: String, _ pattern: SchemaPattern) throws(PayloadError) -> Bool {
-        // RE2 almost always runs an automaton with one step per byte, so the worst case is discounted.
         let instructions = pattern.compiled.steps(forLength: text.utf8.count)
-        try spend(1 + instructions / (16 * Self.instructionsPerStep))
+        try spend(1 + instructions / (patternDiscount * Self.instructionsPerStep))
         do {
             return try pattern.compiled.occurs(in: text)
         } catch {

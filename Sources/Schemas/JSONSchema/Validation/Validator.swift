@@ -27,12 +27,21 @@ struct Validator {
     typealias Evaluated = Set<Int>
 
     let graph: SchemaGraph
+    /// The factor by which the worst case of a pattern is discounted.
+    let patternDiscount: Int
     private var remainingSteps: Int
     /// The resource of each schema that is being evaluated, outermost first.
     private var dynamicScope: [Int] = []
 
-    init(_ graph: SchemaGraph, stepsMax: Int = 2_000_000) {
-        (self.graph, remainingSteps) = (graph, stepsMax)
+    /// Creates a validator for records. They may contain long strings, for which RE2 almost always runs an automaton
+    /// with one step per byte.
+    init(_ graph: SchemaGraph) {
+        (self.graph, remainingSteps, patternDiscount) = (graph, 2_000_000, 16)
+    }
+
+    /// Creates a validator for a compatibility check. That runs on the server, so patterns count with their worst case.
+    init(_ graph: SchemaGraph, stepsMax: Int) {
+        (self.graph, remainingSteps, patternDiscount) = (graph, stepsMax, 1)
     }
 
     mutating func spend(_ steps: Int) throws(PayloadError) {
