@@ -91,6 +91,8 @@ java: .venv/java/.installed
 	@rm -r $(@D)/wheel
 	@touch $@
 
+OR_MICROMAMBA := or install micromamba (https://mamba.readthedocs.io) and run 'make deps' again.
+
 # Debian does not package an S3 server. Without one, the tests of the S3 sink are skipped.
 seaweedfs:
 	@if command -v weed >/dev/null || [ -x .build/seaweedfs/bin/weed ]; then :; \
@@ -98,7 +100,8 @@ seaweedfs:
 	  micromamba create --quiet --yes --prefix $(abspath .build)/seaweedfs --override-channels -c conda-forge \
 	    seaweedfs=4.18; \
 	else \
-	  echo "The tests of the S3 sink will be skipped. They need SeaweedFS's weed on the PATH, or micromamba." >&2; \
+	  echo "SeaweedFS was not found, so the tests of the S3 sink will be skipped. To run them, put weed on the PATH" \
+	    "(https://github.com/seaweedfs/seaweedfs/releases), $(OR_MICROMAMBA)" >&2; \
 	fi
 
 # Debian does not package Helm. Without it, the tests of the chart are skipped.
@@ -108,7 +111,8 @@ helm:
 	  micromamba create --quiet --yes --prefix $(abspath .build)/helm --override-channels -c conda-forge \
 	    kubernetes-helm=4.2; \
 	else \
-	  echo "The tests of the Helm chart will be skipped. They need helm on the PATH, or micromamba." >&2; \
+	  echo "Helm was not found, so the tests of the chart will be skipped. To run them, put helm on the PATH" \
+	    "(https://helm.sh/docs/intro/install), $(OR_MICROMAMBA)" >&2; \
 	fi
 
 # Debian does not package actionlint. Version 1.7.7 is the last one that Debian 12's Go can compile.

@@ -17,8 +17,8 @@ INSTALLED = os.path.join(os.path.dirname(__file__), "..", "..", ".build", "seawe
 WEED = shutil.which("weed") or shutil.which("weed", path=INSTALLED)
 ACCESS_KEY, SECRET_KEY, BUCKET = "martlet", "s3cret/+key", "archive"
 # CI must not pass without these tests.
-needs_seaweedfs = unittest.skipUnless(WEED or os.environ.get("CI"),
-                                      "SeaweedFS is not installed. Run `make deps`, or put `weed` on the PATH")
+needs_seaweedfs = unittest.skipUnless(
+    WEED or os.environ.get("CI"), "SeaweedFS is not installed. Put `weed` on the PATH, or run `make deps` with micromamba")
 
 
 def exchange(port, method, path, body=None, headers=None):

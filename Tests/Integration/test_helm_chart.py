@@ -27,6 +27,7 @@ from kubelet import Kubelet, matches, read, write
 
 CHART = os.path.join(ROOT, "docker", "helm", "martlet")
 HELM = shutil.which("helm") or shutil.which("helm", path=os.path.join(ROOT, ".build", "helm", "bin"))
+needs_helm = unittest.skipUnless(HELM, "Helm is not installed. Put `helm` on the PATH, or run `make deps` with micromamba")
 DOMAIN, ZONE, TIMEOUT = "kafka.svc.cluster.local", "topology.kubernetes.io/zone", 120
 SERVICE = f"martlet.{DOMAIN}"
 
@@ -52,7 +53,7 @@ def of_kind(manifests, kind):
     return [manifest for manifest in manifests if manifest["kind"] == kind]
 
 
-@unittest.skipUnless(HELM, "helm is not installed: run `make deps`")
+@needs_helm
 class Rendering(unittest.TestCase):
     def test_the_chart_passes_the_linter_with_the_default_and_the_documented_values(self):
         for values in ({}, documented_values()):
@@ -128,7 +129,7 @@ def isolated(test):
     return wrapper
 
 
-@unittest.skipUnless(HELM, "helm is not installed: run `make deps`")
+@needs_helm
 class Pods(unittest.TestCase):
     def setUp(self):
         scratch = tempfile.TemporaryDirectory(prefix="martlet-helm-")
