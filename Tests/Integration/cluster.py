@@ -30,10 +30,11 @@ class NodeFailed(Exception):
     """A node exited or did not become ready. The message includes the end of its log."""
 
 
-def run(*arguments, timeout=60, check=True, input=None, binary=BINARY):
-    """Runs a tool and returns its completed process."""
+def run(*arguments, timeout=60, check=True, input=None, binary=BINARY, variables=None):
+    """Runs a tool, with `variables` added to its environment, and returns its completed process."""
     done = subprocess.run(
-        [binary, *arguments], capture_output=True, text=True, timeout=timeout, input=input)
+        [binary, *arguments], capture_output=True, text=True, timeout=timeout, input=input,
+        env=variables and {**os.environ, **variables})
     if check and done.returncode != 0:
         raise AssertionError(
             f"martlet {' '.join(arguments)} exited {done.returncode}\n{done.stdout}{done.stderr}")

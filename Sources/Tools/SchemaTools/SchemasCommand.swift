@@ -16,11 +16,11 @@ package struct SchemasCommand: Tool {
     package static let flags = [
         Flag(
             "url", .value("url"),
-            "The registry. Default: $\(RegistryConnection.urlVariable), then \(RegistryConnection.defaultURL)."
+            "The registry. Default: $\(ToolDefaults.urlVariable), then \(ToolDefaults.url)."
         ),
         Flag(
             "user", .value("user:password"),
-            "Credentials for the registry. Default: $\(RegistryConnection.userVariable)."),
+            "Credentials for the registry. Default: $\(ToolDefaults.userVariable)."),
         Flag("subject", .value("subject"), "The subject. With list: print its versions."),
         Flag(
             "topic", .value("topic"),
@@ -36,6 +36,9 @@ package struct SchemasCommand: Tool {
         Flag(
             "reference", .values("name=subject:version"),
             "A schema that FILE refers to. Without :version, the latest."),
+        Flag(
+            "allow-new-subject",
+            "With check: accept a valid schema although the subject does not exist yet."),
         Flag("normalize", "With register: normalize the schema."),
         Flag(
             "max-records", .value("number"),
@@ -97,16 +100,7 @@ package struct SchemasCommand: Tool {
                     try registry.send("GET", ["subjects", subject, "versions", number.text()]))
             }
         } else {
-            // Small pages keep each response below the client's size limit.
-            for offset in stride(from: 0, to: Int(Int32.max), by: Self.pageSize) {
-                let query = [
-                    ("latestOnly", "true"), ("offset", String(offset)),
-                    ("limit", String(Self.pageSize)),
-                ]
-                let page = try registry.send("GET", ["schemas"], query: query).array ?? []
-                entries += page
-                if page.count != Self.pageSize { break }
-            }
+            entries = try latestVersions()
         }
         guard !arguments.isJSON else {
             return printJSON(["schemas": .array(entries.map(Self.summary))])
@@ -121,7 +115,20 @@ package struct SchemasCommand: Tool {
         for line in TextTable.lines(rows, widths: widths) { host.output.line(line) }
     }
 
-    private static let pageSize = 500
+    /// Returns a summary of the latest version of each subject. A registry may return fewer entries than requested, or
+    /// ignore the offset, so the list ends with the first page that has no new subject.
+    private func latestVersions() throws(ToolFailure) -> [JSONValue] {
+        var (entries, subjects, offset) = ([JSONValue](), Set<String?>(), 0)
+        while true {
+            // Small pages keep each response below the size limits of the registry and of the client.
+            let query = [("latestOnly", "true"), ("offset", String(offset)), ("limit", "500")]
+            let page = try registry.send("GET", ["schemas"], query: query).array ?? []
+            let added = page.filter { subjects.insert($0["subject"]?.string).inserted }
+            guard !added.isEmpty else { return entries }
+            entries += added.map(Self.summary)
+            offset += page.count
+        }
+    }
 
     private static func summary(of entry: JSONValue) -> JSONValue {
         .object([
@@ -184,18 +191,30 @@ package struct SchemasCommand: Tool {
 
     private func check() async throws(ToolFailure) -> Int32 {
         let (subject, definition) = (try requiredSubject(), try definition())
-        let verdict = try verdict(of: definition, subject: subject, version: version())
+        let (version, absence) = (try version(), try registry.describeIfMissing(subject))
+        if let absence, version != nil { throw .failed(absence) }
+        let verdict = try verdict(of: definition, subject: subject, version: version)
         let records =
             arguments.has("topic")
             ? try await checkRecords(with: definition, subject: subject) : nil
-        if arguments.isJSON {
-            let members = records.map { [JSONValue.Member(name: "records", value: $0.json)] } ?? []
-            host.output.line(JSONValue.object((verdict.json.members ?? []) + members).text())
-        } else {
-            for line in verdict.lines + (records?.lines ?? []) { host.output.line(line) }
-        }
         // With only --topic, the records decide. A schema may be fit for them although old versions allow others.
-        let isSubjectFine = verdict.isCompatible || !arguments.has("subject")
+        let isSubjectChecked = arguments.has("subject")
+        let isRejectedAsMissing =
+            isSubjectChecked && absence != nil && !arguments.has("allow-new-subject")
+        if arguments.isJSON {
+            var members = verdict.json.members ?? []
+            members.append(.init(name: "subjectExists", value: .bool(absence == nil)))
+            if let records { members.append(.init(name: "records", value: records.json)) }
+            host.output.line(JSONValue.object(members).text())
+        } else {
+            let lines = absence == nil || !verdict.isCompatible ? verdict.lines : []
+            let note = isRejectedAsMissing ? nil : absence.map { [$0] }
+            for line in (note ?? []) + lines + (records?.lines ?? []) { host.output.line(line) }
+        }
+        if let absence, isRejectedAsMissing {
+            throw .failed(absence + "\nIf the subject is new, pass --allow-new-subject.")
+        }
+        let isSubjectFine = verdict.isCompatible || !isSubjectChecked
         return isSubjectFine && records?.isReadable != false ? ExitCode.success : ExitCode.failure
     }
 

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Platform
 internal import Protobuf
 internal import RegistryClient
 internal import SchemaFormats
@@ -136,12 +137,9 @@ struct SchemaFieldSerializer: Sendable {
 }
 
 extension SchemaRegistryClient {
-    /// Creates a client from the properties of a line reader or a formatter. The default URL is that of Confluent's
-    /// tools.
+    /// Creates a client from the properties of a line reader or a formatter.
     convenience init(toolProperties: [String: String]) throws(ToolFailure) {
-        let properties = toolProperties.merging(["schema.registry.url": "http://localhost:8081"]) {
-            given, _ in given
-        }
+        let properties = ToolDefaults.completing(toolProperties, from: HostProcess.environment)
         let configuration: RegistryClientConfiguration
         do { configuration = try RegistryClientConfiguration(properties: properties) } catch {
             throw .usage("\(error)")

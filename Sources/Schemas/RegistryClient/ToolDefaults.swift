@@ -1,0 +1,25 @@
+/// The registry's address and credentials for a command-line tool whose flags and properties do not give them.
+package enum ToolDefaults {
+    package static let urlVariable = "SCHEMA_REGISTRY_URL"
+    package static let userVariable = "SCHEMA_REGISTRY_USER"
+    /// The default of Confluent's tools.
+    package static let url = "http://localhost:8081"
+
+    /// Returns the serializer properties, completed from the environment. An empty variable counts as unset.
+    package static func completing(_ given: [String: String], from environment: [String: String])
+        -> [String: String]
+    {
+        let environment = environment.filter { !$0.value.isEmpty }
+        var properties = given
+        properties["schema.registry.url"] =
+            given["schema.registry.url"] ?? environment[urlVariable] ?? url
+        let hasCredentials = given.keys.contains {
+            $0.hasSuffix("basic.auth.user.info") || $0.hasSuffix("auth.credentials.source")
+        }
+        if let user = environment[userVariable], !hasCredentials {
+            properties["basic.auth.credentials.source"] = "USER_INFO"
+            properties["basic.auth.user.info"] = user
+        }
+        return properties
+    }
+}
