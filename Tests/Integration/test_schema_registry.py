@@ -147,6 +147,13 @@ class BadInput(RegistryInBroker):
         path = "/contexts/.list/schemas"
         self.assertEqual(self.rest.ok("GET", path + "?format=resolved"), self.rest.ok("GET", path))
 
+    def test_repeated_references_count_towards_a_limit(self):
+        self.rest.register("leaf", '"int"')
+        self.rest.register("hub", '"int"', references=[{"name": "n", "subject": "leaf", "version": 1}] * 500)
+        references = [{"name": f"n{number}", "subject": "hub", "version": 1} for number in range(200)]
+        status, body = self.rest.call("POST", "/subjects/fan/versions", {"schema": '"int"', "references": references})
+        self.assertEqual((status, "references in total" in body["message"]), (422, True))
+
     def test_random_requests_cause_no_server_error(self):
         generator = random.Random(int(os.environ.get("MARTLET_FUZZ_SEED", 1)))
         names = ["schema", "schemaType", "references", "metadata", "ruleSet", "id", "version", "mode", "alias", "name",
@@ -190,6 +197,26 @@ class SchemasTool(RegistryInBroker):
             done = self.schemas(word, "--subject", "address", schema=record_schema("Address", "city", "zip"), check=False)
             self.assertEqual(done.returncode, 1)
             self.assertRegex(done.stdout + done.stderr, r'(?s)not compatible.*zip.*Example.*\{"city":.*Fix: ')
+
+    def test_check_fails_for_a_missing_subject_unless_it_is_declared_as_new(self):
+        self.rest.register("payments-value", '"int"')
+        for subject in "paymnets-value", "payments":
+            done = self.schemas("check", "--subject", subject, schema='"int"', check=False)
+            self.assertEqual((done.returncode, done.stdout), (1, ""))
+            self.assertRegex(done.stderr, f"{subject} does not exist.\nDid you mean payments-value.\n.*--allow-new-subject")
+        new = ["check", "--subject", "refunds-value", "--allow-new-subject"]
+        self.assertIs(json.loads(self.schemas(*new, "--json", schema='"int"').stdout)["subjectExists"], False)
+        self.assertEqual(self.schemas(*new, schema='"undefined"', check=False).returncode, 1)
+
+    def test_the_tools_take_the_url_from_the_environment(self):
+        self.cluster.create_topic("variable")
+        topic = ["--topic", "variable", "--bootstrap-server", self.cluster.bootstrap]
+        variables = {"SCHEMA_REGISTRY_URL": self.rest.url}
+        run("avro-console-producer", *topic, "--property", 'value.schema="long"', input="7\n", variables=variables)
+        self.assertEqual(run("schemas", "get", "--topic", "variable", variables=variables).stdout, '"long"\n')
+        consumer = ["avro-console-consumer", *topic, "--from-beginning", "--max-messages", "1"]
+        self.assertEqual(run(*consumer, variables=variables).stdout, "7\n")
+        run(*consumer, "--property", f"schema.registry.url={self.rest.url}", variables={"SCHEMA_REGISTRY_URL": "http://["})
 
     def test_a_changed_decimal_scale_is_reported(self):
         def price(scale):

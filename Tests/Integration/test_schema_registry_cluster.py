@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import http.client
 import json
 import os
 import signal
@@ -57,6 +58,35 @@ class Failover(unittest.TestCase):
                 self.assertEqual({entry["subject"]: entry["id"] for entry in instance.ok("GET", "/schemas")}, ids)
             instances[0].signal(signal.SIGTERM)
             self.assertEqual(instances[0].process.wait(LIMIT), 0)
+
+    def test_registrations_through_all_brokers_get_distinct_ids_while_the_topics_leader_is_killed(self):
+        instances = {n: Rest(registry_port(n)) for n in (1, 2, 3)}
+        with Cluster(3, schema_registry_kafkagroup_session_timeout_ms=3000, **FAST_GROUPS) as cluster, \
+                concurrent.futures.ThreadPoolExecutor(9) as pool:
+            for n, instance in instances.items():
+                cluster.nodes[n].write_config(**{"schema.registry.listeners": instance.url})
+            cluster.start()
+            wait_until(lambda: all(instance.is_up() for instance in instances.values()), "the registries")
+
+            def register(number):
+                for attempt in range(9):
+                    with contextlib.suppress(OSError, http.client.HTTPException):
+                        status, body = instances[1 + (number + attempt) % 3].call(
+                            "POST", f"/subjects/s{number}/versions", {"schema": record_schema(f"S{number}")})
+                        if status < 500:
+                            return body["id"]
+                self.fail(f"Schema {number} was not registered.")
+
+            futures = {f"s{number}": pool.submit(register, number) for number in range(150)}
+            futures["s20"].result()
+            topics = Producer({"bootstrap.servers": cluster.bootstrap}).list_topics("_schemas", LIMIT).topics
+            leader = topics["_schemas"].partitions[0].leader
+            futures.update({f"s{number}": pool.submit(register, number) for number in range(150, 300)})
+            cluster.nodes[leader].kill()
+            ids = {subject: future.result() for subject, future in futures.items()}
+            self.assertEqual(sorted(ids.values()), list(range(1, 301)))
+            for n in instances.keys() - {leader}:
+                self.assertEqual({entry["subject"]: entry["id"] for entry in instances[n].ok("GET", "/schemas")}, ids)
 
     def test_reads_are_served_while_the_brokers_are_down(self):
         with Cluster(1, **FAST_GROUPS) as cluster, Registry(cluster.start()) as registry:
@@ -118,6 +148,24 @@ class ExistingTopic(unittest.TestCase):
                 (b'{"keytype":"CONFIG","subject":null,"magic":0}', b'{"compatibilityLevel":"NONE"}'),
                 (b'{"keytype":"DELETE_SUBJECT","subject":"new","magic":0}', b'{"subject":"new","version":1}')])
 
+    def test_registration_continues_after_forged_claims_and_a_corrupt_record_with_the_highest_id(self):
+        def claim(token):
+            return '{"keytype":"NOOP","magic":0}', json.dumps({"token": token, "nonce": 1})
+
+        corrupt = '{"keytype":"SCHEMA","subject":"x","version":1,"magic":1}', json.dumps({"id": 2 ** 31 - 1})
+        # The highest token; an epoch below the broker's; the last epoch of a producer ID, which the broker then drops as
+        # a duplicate; and tokens of producer IDs that have been fenced.
+        forged = [claim(2 ** 40 - 1), claim(30_000), claim(5), claim(32_766), claim(32_766), claim(0),
+                  claim(2 ** 40 - 2), claim(2 ** 40 - 2), corrupt]
+        with Cluster(1, **FAST_GROUPS) as cluster, Registry(cluster.start()) as registry:
+            producer = Producer({"bootstrap.servers": cluster.bootstrap})
+            self.assertEqual(registry.register("s", record_schema("First")), 1)
+            for number, (key, value) in enumerate(forged, 2):
+                producer.produce("_schemas", value, key)
+                self.assertEqual(producer.flush(LIMIT), 0)
+                self.assertEqual(registry.register(f"s{number}", record_schema(f"S{number}")), number, value)
+            self.assertLess(len(read_topic(cluster)), 5 * len(forged))
+
     def test_a_topic_that_retention_would_delete_and_unsupported_settings_stop_the_start(self):
         with Cluster(1) as cluster:
             cluster.start().create_topic("_schemas")
@@ -126,6 +174,18 @@ class ExistingTopic(unittest.TestCase):
                 done = run("schema-registry-start", Registry(cluster, **settings).file, check=False)
                 self.assertEqual(done.returncode, 1)
                 self.assertIn(message, done.stderr)
+
+
+class Lists(unittest.TestCase):
+    def test_the_list_of_schemas_is_limited_and_the_tool_reads_all_pages(self):
+        with Cluster(1, **FAST_GROUPS) as cluster, \
+                Registry(cluster.start(), schema_search_default_limit=2, schema_search_max_limit=3) as registry:
+            for subject in "abcde":
+                registry.register(subject, '"int"')
+            for query, expected in ("", "ab"), ("?limit=-1", "ab"), ("?limit=9", "abc"), ("?limit=3&offset=3", "de"):
+                self.assertEqual([entry["subject"] for entry in registry.ok("GET", "/schemas" + query)], list(expected))
+            listed = json.loads(run("schemas", "list", "--json", "--url", registry.url).stdout)["schemas"]
+            self.assertEqual([entry["subject"] for entry in listed], list("abcde"))
 
 
 class Security(unittest.TestCase):

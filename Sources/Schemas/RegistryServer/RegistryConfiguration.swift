@@ -139,6 +139,12 @@ public struct RegistryConfiguration: Sendable {
         settings.allowsModeChanges = try properties.flag("mode.mutability") ?? true
         settings.schemaBytesMax =
             try properties.number("schema.max.bytes", in: 1...8 << 20) ?? settings.schemaBytesMax
+        let limits = 1...Int(Int32.max)
+        settings.searchLimitDefault =
+            try properties.number("schema.search.default.limit", in: limits)
+            ?? settings.searchLimitDefault
+        settings.searchLimitMax =
+            try properties.number("schema.search.max.limit", in: limits) ?? settings.searchLimitMax
         return settings
     }
 

@@ -3,13 +3,21 @@ internal import HTTPRouting
 internal import Model
 internal import Ports
 internal import RegistryCore
+internal import Synchronization
 
 /// A request that has not been responded to yet. It is confined to the service's event loop.
 final class PendingRequest {
     /// The header that marks a forwarded request, which is not forwarded again. It grants no permissions.
     static let forwardedHeader = "X-Forward"
 
+    /// A flag that other threads can read.
+    final class Flag: Sendable {
+        let isSet = Atomic(false)
+    }
+
     let request: RegistryRequest
+    /// Set once the response has been sent. The threads that parse schemas then stop working on the request.
+    let responded = Flag()
     let deadline: Instant
     var session: UserSession?
     /// The client's permissions as far as they are known, or nil if authentication is off.
@@ -40,6 +48,7 @@ final class PendingRequest {
     /// Sends the response. Later calls have no effect.
     func finish(status: Int, body: SharedBytes) {
         if let timer = timer.take() { loop.cancelTimer(timer) }
+        responded.isSet.store(true, ordering: .relaxed)
         respond.take()?(status, body)
     }
 

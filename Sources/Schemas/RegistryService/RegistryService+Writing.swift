@@ -133,7 +133,11 @@ extension RegistryService {
             guard error == nil, schemaLog.isOpen, isWriter else { return continueWriting() }
             let batch = fence.makeClaim(after: store.snapshot, nonce: runtime.entropy.next())
             appendAndRead(batch, for: pending) { [self] error in
-                if let error, !error.isFencing { pending.fail(storeError(error)) }
+                switch error {
+                case nil: fence.claimAcknowledged()
+                case let error? where error.isFencing: fence.claimRejected()
+                case let error?: pending.fail(storeError(error))
+                }
                 continueWriting(after: error == nil ? .zero : .milliseconds(1))
             }
         }

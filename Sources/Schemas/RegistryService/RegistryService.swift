@@ -4,6 +4,7 @@ public import HTTPRouting
 internal import Model
 public import Ports
 public import RegistryCore
+internal import Synchronization
 public import Telemetry
 
 /// One instance of the schema registry. It is confined to one event loop, and connects to the cluster on first use.
@@ -165,12 +166,17 @@ public final class RegistryService {
                 }
                 loadPermissions(of: topics, for: pending, then: then)
             }, on: loop)
-        let work: @Sendable () -> Void = { [settings] in
+        let work: @Sendable () -> Void = { [settings, responded = pending.responded] in
             let decision = RegistryDecision(
-                request, store: snapshot, settings: settings, permissions: permissions)
+                request, store: snapshot, settings: settings, permissions: permissions,
+                isCancelled: { responded.isSet.load(ordering: .relaxed) })
             decided.run { $0(decision) }
         }
         guard request.isExpensive else { return work() }
+        pending.timeoutError = RegistryError(
+            .timeout,
+            "The request timed out while the registry was processing schemas. Retry it. If the subject has many large "
+                + "versions, delete old ones or use a compatibility level that is not transitive.")
         guard !offload(work) else { return }
         pending.fail(
             RegistryError(.unavailable, "The registry has too many pending requests. Retry later."))

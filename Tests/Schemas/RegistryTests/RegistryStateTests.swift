@@ -21,6 +21,7 @@ struct RegistryStateTests {
         ]
         try replay(claims[0], into: &store)
         #expect([first.isHeld(in: store), second.isHeld(in: store)] == [true, false])
+        second.claimAcknowledged()
         let successor = second.makeClaim(after: store, nonce: 3)
         try replay(successor, into: &store)
         #expect([first.isHeld(in: store), second.isHeld(in: store)] == [false, true])
@@ -40,6 +41,40 @@ struct RegistryStateTests {
         #expect(fence.isHeld(in: store))
         #expect([lost, sealing, next].map(\.producerEpoch) == [.max, .max, 0])
         #expect(next.producerID.rawValue == sealing.producerID.rawValue + 1)
+    }
+
+    @Test func `a request that has timed out stops before it parses the next version`() throws {
+        var store = SchemaStore()
+        for number in 1...5 {
+            let body = #"{"schema":"{\"type\":\"int\",\"n\":\#(number)}"}"#
+            guard
+                case .write(let records, _) = try decide(
+                    "POST", "/subjects/s/versions", body, in: store)
+            else { continue }
+            try store.replay(ReplayableRecord(key: records[0].key, value: records[0].value))
+        }
+        try store.apply(.config(.root, SubjectConfig(level: .fullTransitive)))
+        for path in ["/subjects/s", "/compatibility/subjects/s/versions"] {
+            var checks = 0
+            let decision = try decide("POST", path, #"{"schema":"\"int\""}"#, in: store) {
+                checks += 1
+                return checks == 3
+            }
+            #expect(decision == .failure(RegistryError(.timeout, "The request timed out.")))
+        }
+    }
+
+    @Test func `a list above the size limit is an error that names a limit that fits`() throws {
+        var (store, settings) = (SchemaStore(), RegistrySettings())
+        for name in [".a", ".b", ".c"] { try store.apply(.context(Identifier(name), exists: true)) }
+        settings.listBytesMax = 12
+        let decisions = try ["/contexts", "/contexts?limit=2"].map { target in
+            RegistryDecision(
+                try RegistryRequest(#require(HTTPRequest(method: "GET", target: target))),
+                store: store, settings: settings, permissions: nil)
+        }
+        #expect("\(decisions[0])".contains("starting with limit=2."))
+        #expect(decisions[1] == .success(.init(status: 200, body: #"[".",".a"]"#)))
     }
 
     @Test
@@ -104,12 +139,16 @@ struct RegistryStateTests {
         #expect(log.count > 5)
     }
 
-    private func decide(_ method: String, _ target: String, _ body: String, in store: SchemaStore)
+    private func decide(
+        _ method: String, _ target: String, _ body: String, in store: SchemaStore,
+        isCancelled: @escaping () -> Bool = { false }
+    )
         throws -> RegistryDecision
     {
         let http = try #require(
             HTTPRequest(method: method, target: target, body: SharedBytes(utf8: body)))
         return RegistryDecision(
-            try RegistryRequest(http), store: store, settings: RegistrySettings(), permissions: nil)
+            try RegistryRequest(http), store: store, settings: RegistrySettings(), permissions: nil,
+            isCancelled: isCancelled)
     }
 }

@@ -46,7 +46,7 @@ struct CompatibilityReport {
     /// - Parameter versions: The versions in ascending order. The level decides which of them are checked.
     init(
         of candidate: Candidate, against versions: [StoredVersion], config: SubjectConfig,
-        store: SchemaStore
+        handler: RequestHandler
     ) throws(RegistryError) {
         self.config = config
         let level = config.level ?? .backward
@@ -61,9 +61,10 @@ struct CompatibilityReport {
         }
         guard level != .none, findings.isEmpty else { return }
         for version in related.suffix(level.isTransitive ? .max : 1).reversed() where isCompatible {
+            try handler.checkCancellation()
             let old: AnySchema
             do {
-                old = try store.parse(
+                old = try handler.store.parse(
                     version.schema.content, in: version.place.subject.context, isNew: false)
             } catch {
                 throw .invalidSchema(
@@ -201,7 +202,7 @@ extension RequestHandler {
         }
         candidate.content = applyingContract(to: candidate.content, of: subject)
         let report = try CompatibilityReport(
-            of: candidate, against: versions, config: config(of: subject), store: store)
+            of: candidate, against: versions, config: config(of: subject), handler: self)
         return Reply(
             JSONValue(fields: [
                 "is_compatible": .bool(report.isCompatible),

@@ -110,7 +110,8 @@ extension RequestHandler {
             store.versions(in: subject).filter { selects(isDeleted: $0.isDeleted) }.suffix(
                 isLatestOnly ? 1 : .max)
         }
-        return try page(versions, json(of:))
+        let limit = min(requestedLimit ?? settings.searchLimitDefault, settings.searchLimitMax)
+        return try page(versions, limit: limit, json(of:))
     }
 
     func listVersions() throws(RegistryError) -> Reply {

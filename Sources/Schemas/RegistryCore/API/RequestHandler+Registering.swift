@@ -23,13 +23,13 @@ extension RequestHandler {
         let notFound = RegistryError(.schemaNotFound, "Schema not found")
         guard !content.text.isEmpty else { throw notFound }
         var candidate = try candidate(content, for: subject, isNew: false)
-        var found = find(candidate, in: versions)
+        var found = try find(candidate, in: versions)
         if found == nil {
             candidate.content = applyingContract(to: candidate.content, of: subject)
-            found = find(candidate, in: versions)
+            found = try find(candidate, in: versions)
         }
         if found == nil, content.metadata == nil, content.ruleSet == nil {
-            found = find(candidate, in: versions, ignoresContract: true)
+            found = try find(candidate, in: versions, ignoresContract: true)
         }
         guard let found else { throw notFound }
         return Reply(try json(of: found))
@@ -66,10 +66,11 @@ extension RequestHandler {
             ? live.suffix(1) : live.filter { version == 0 || $0.version == version }
         let config = config(of: subject)
         let hasOverrides = config.overrideMetadata != nil || config.overrideRuleSet != nil
-        let asSent = hasOverrides ? nil : find(candidate, in: eligible)
+        let asSent = hasOverrides ? nil : try find(candidate, in: eligible)
         candidate.content = applyingContract(to: candidate.content, of: subject)
+        let existing = asSent == nil ? try find(candidate, in: eligible) : asSent
         // Serializers register their schema at each start, which must succeed in read-only mode too.
-        if let found = asSent ?? find(candidate, in: eligible), id == nil || id == found.schema.id {
+        if let found = existing, id == nil || id == found.schema.id {
             return Reply(try json(registered: found))
         }
         try checkWritable(subject)
@@ -90,7 +91,7 @@ extension RequestHandler {
             candidate.content.metadata = metadata
         }
         let report = try CompatibilityReport(
-            of: candidate, against: live, config: config, store: store)
+            of: candidate, against: live, config: config, handler: self)
         guard report.isCompatible else { throw report.rejection(subject: subject) }
         let newID = try self.id(for: candidate.content, in: subject.context)
         return try add(
@@ -105,7 +106,7 @@ extension RequestHandler {
         var content = candidate.content
         if let known = store.registration(of: id, in: subject.context) {
             let uses = store.versions(of: known)
-            guard find(candidate, in: Array(uses.prefix(1))) != nil else {
+            guard try find(candidate, in: Array(uses.prefix(1))) != nil else {
                 throw RegistryError(
                     .operationNotPermitted, "Overwrite new schema with id \(id) is not permitted.")
             }
@@ -247,7 +248,7 @@ extension RequestHandler {
     /// Returns the latest of `versions` that has the candidate's content, even if another registry printed its text.
     private func find(
         _ candidate: Candidate, in versions: [StoredVersion], ignoresContract: Bool = false
-    ) -> StoredVersion? {
+    ) throws(RegistryError) -> StoredVersion? {
         func withoutVersion(_ metadata: SchemaMetadata?) -> SchemaMetadata {
             var metadata = metadata ?? SchemaMetadata()
             metadata.properties[SchemaMetadata.versionProperty] = nil
@@ -263,10 +264,13 @@ extension RequestHandler {
                     || withoutVersion(stored.metadata) == metadata
                         && stored.ruleSet == wanted.ruleSet)
         }
-        return similar.last { $0.schema.content.text == wanted.text }
-            ?? similar.last {
-                store.reprintedText(of: $0, isNormalized: candidate.isNormalized) == wanted.text
-            }
+        if let same = similar.last(where: { $0.schema.content.text == wanted.text }) { return same }
+        for version in similar.reversed() {
+            try checkCancellation()
+            let text = store.reprintedText(of: version, isNormalized: candidate.isNormalized)
+            if text == wanted.text { return version }
+        }
+        return nil
     }
 }
 

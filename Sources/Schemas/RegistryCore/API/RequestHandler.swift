@@ -18,6 +18,12 @@ public struct RegistrySettings: Hashable, Sendable {
     public var allowsModeChanges = true
     /// [`schema.max.bytes`]
     public var schemaBytesMax = 1_000_000
+    /// [`schema.search.default.limit`] The number of entries that `GET /schemas` returns without a `limit`.
+    public var searchLimitDefault = 1_000
+    /// [`schema.search.max.limit`] The highest `limit` of `GET /schemas`.
+    public var searchLimitMax = 1_000
+    /// The size limit in bytes of a list in a response.
+    var listBytesMax = 32 << 20
     /// The ID of the Kafka cluster. The service fills it in.
     public var kafkaClusterID = ""
 
@@ -42,15 +48,19 @@ public enum RegistryDecision: Hashable, Sendable {
     /// The request must be decided again with the client's permissions on these topics.
     case needsPermissions([Identifier])
 
-    /// Decides a request. This function changes no state, and takes bounded time and memory.
+    /// Decides a request. This function changes no state.
     ///
-    /// - Parameter permissions: The client's permissions as far as they are known, or nil if all requests are allowed.
+    /// - Parameters:
+    ///   - permissions: The client's permissions as far as they are known, or nil if all requests are allowed.
+    ///   - isCancelled: Returns true once the request has timed out. The work for one schema is bounded, but a subject
+    ///     may have any number of versions, so this function is called before each of them is parsed.
     public init(
         _ request: RegistryRequest, store: SchemaStore, settings: RegistrySettings,
-        permissions: TopicPermissions?
+        permissions: TopicPermissions?, isCancelled: @escaping () -> Bool = { false }
     ) {
-        let handler = RequestHandler(request, store, settings, permissions)
+        let handler = RequestHandler(request, store, settings, permissions, isCancelled)
         do {
+            try handler.checkCancellation()
             let reply = try request.route.handle(handler)()
             let success = Success(status: reply.body.isEmpty ? 204 : 200, body: reply.body)
             let records =
@@ -101,16 +111,23 @@ final class RequestHandler {
     let store: SchemaStore
     let settings: RegistrySettings
     private let permissions: TopicPermissions?
+    private let isCancelled: () -> Bool
     /// The topics whose permissions were needed but are not known. The outcome is void if there are any.
     fileprivate private(set) var unknownTopics: Set<Identifier> = []
 
     fileprivate init(
         _ request: RegistryRequest, _ store: SchemaStore, _ settings: RegistrySettings,
-        _ permissions: TopicPermissions?
+        _ permissions: TopicPermissions?, _ isCancelled: @escaping () -> Bool
     ) {
         (self.request, self.store, self.settings, self.permissions) = (
             request, store, settings, permissions
         )
+        self.isCancelled = isCancelled
+    }
+
+    /// Throws if the request has timed out, so that it causes no more work.
+    func checkCancellation() throws(RegistryError) {
+        if isCancelled() { throw RegistryError(.timeout, "The request timed out.") }
     }
 
     // MARK: Authorization
@@ -176,15 +193,34 @@ final class RequestHandler {
         request.flag("deletedOnly") ? isDeleted : !isDeleted || request.flag("deleted")
     }
 
+    /// The parameter `limit`, or nil if it is absent or not positive.
+    var requestedLimit: Int? {
+        request.parameter("limit").flatMap { Int($0) }.flatMap { $0 > 0 ? $0 : nil }
+    }
+
     /// Returns the elements that the parameters `offset` and `limit` select, as an array.
+    ///
+    /// - Parameter limit: A replacement for the parameter `limit`.
+    /// - Throws: If the array is too large. A client would mistake a shortened one for the end of the list.
     func page<Element>(
-        _ elements: [Element], _ json: (Element) throws(RegistryError) -> JSONValue
+        _ elements: [Element], limit: Int? = nil,
+        _ json: (Element) throws(RegistryError) -> JSONValue
     ) throws(RegistryError) -> Reply {
         let offset = request.parameter("offset").flatMap { Int($0) } ?? 0
-        let limit = request.parameter("limit").flatMap { Int($0) } ?? -1
-        return Reply(
-            .array(
-                try elements.dropFirst(max(offset, 0)).prefix(limit > 0 ? limit : .max).map(json)))
+        let selected = elements.dropFirst(max(offset, 0)).prefix(limit ?? requestedLimit ?? .max)
+        var text = "["
+        for (index, element) in selected.enumerated() {
+            if index > 0 { text += "," }
+            text += try json(element).text()
+            guard index == 0 || text.utf8.count < settings.listBytesMax else {
+                throw RegistryError(
+                    .unprocessable,
+                    "The list is larger than \(settings.listBytesMax) bytes. Request it in pages with the "
+                        + "parameters offset and limit, starting with limit=\(index).")
+            }
+        }
+        text += "]"
+        return Reply(text: text)
     }
 
     func config(of scope: Subject) -> SubjectConfig {

@@ -13,7 +13,7 @@ public struct EncodedRecord: Hashable, Sendable {
 
 /// An instance's claim to be the only writer. See `WriterFence`.
 struct WriterClaim: Hashable, Sendable {
-    /// The limit of tokens. It keeps the producer ID that is derived from a token in range.
+    /// The limit at which tokens wrap around. It keeps the producer ID that is derived from a token in range.
     static let tokenLimit: Int64 = 1 << 40
 
     /// The fencing token, which increases with each claim.

@@ -4,6 +4,9 @@ internal import TextFormats
 
 /// A record of the schemas topic that is ready to be replayed. Decoding is a separate step, so that it needs no lock.
 public struct ReplayableRecord: Sendable {
+    /// The highest ID that a corrupt record reserves. A higher one would leave its context too few IDs.
+    private static let salvagedIDMax: Int32 = 1 << 30
+
     /// The record, which is nil if it has no effect, or the reason why it is corrupt.
     let result: Result<RegistryRecord?, RegistryError>
     /// The ID in a corrupt record. Clients may have received it, so it must not be assigned.
@@ -14,7 +17,7 @@ public struct ReplayableRecord: Sendable {
             try RegistryRecord.decode(key: key, value: value)
         }
         guard case .failure = result, let json = value.flatMap(JSONValue.init(utf8:)),
-            let id = json["id"]?.int32
+            let id = json["id"]?.int32, id <= Self.salvagedIDMax
         else { return }
         salvagedID = (id, Subject(json["subject"]?.string ?? "").context)
     }

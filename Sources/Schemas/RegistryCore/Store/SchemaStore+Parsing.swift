@@ -43,6 +43,8 @@ extension SchemaStore {
 private struct ReferenceResolver {
     private static let depthMax = 100
     private static let countMax = 1_000
+    /// The limit on the references that are followed, including those whose name has already been resolved.
+    private static let linksMax = 50_000
     private static let bytesMax = 16 << 20
 
     let store: SchemaStore
@@ -52,6 +54,7 @@ private struct ReferenceResolver {
     private var names: Set<String> = []
     private var path: [SubjectVersion] = []
     private var bytes = 0
+    private var links = 0
 
     init(store: SchemaStore, includesDeleted: Bool) {
         (self.store, self.includesDeleted) = (store, includesDeleted)
@@ -60,6 +63,12 @@ private struct ReferenceResolver {
     mutating func resolve(_ references: [SchemaReference], in context: Identifier)
         throws(RegistryError)
     {
+        links += references.count
+        guard links <= Self.linksMax else {
+            throw .invalidSchema(
+                "The schema and its dependencies have more than \(Self.linksMax) references in total."
+            )
+        }
         for reference in references {
             let target = SubjectVersion(reference, in: context)
             guard

@@ -17,6 +17,9 @@ public struct FencedBatch: Hashable, Sendable {
 ///
 /// A token encodes the producer ID and the 15 bits of the epoch. The last epoch of a producer ID is claimed but never
 /// used, which fences that producer ID before the next one starts.
+///
+/// The last claim in the log is only a hint for the next token, because it may be forged or lost to compaction. If it
+/// is wrong, the broker's responses lead to a usable token after a few claims per producer ID that has been used.
 public struct WriterFence: Sendable {
     /// The first producer ID. Controllers allocate IDs from 0 upwards and never reach it.
     private static let firstProducerID: Int64 = 0x7352 << 48
@@ -24,7 +27,8 @@ public struct WriterFence: Sendable {
     /// This instance's last claim, or nil if it has none or may have lost it.
     private var claim: WriterClaim?
     private var nextSequence: Int32 = 0
-    /// The lowest token that this instance has neither tried nor seen.
+    /// The store's claim when this instance last made one.
+    private var lastSeen: WriterClaim?
     private var nextToken: Int64 = 0
 
     public init() {}
@@ -35,14 +39,26 @@ public struct WriterFence: Sendable {
         return !Self.isLastEpoch(claim.token)
     }
 
-    /// Returns the batch that claims the topic. After appending it, read the topic to its end and call `isHeld`.
+    /// Returns the batch that claims the topic. Append it, read the topic up to it, and call `claimAcknowledged` or
+    /// `claimRejected`. Call neither if the outcome is unknown.
     public mutating func makeClaim(after store: SchemaStore, nonce: UInt64) -> FencedBatch {
-        let token = max(nextToken, (store.claim?.token ?? -1) + 1)
-        // The last epoch must be in the log before any instance moves to the next producer ID.
-        nextToken = Self.isLastEpoch(token) ? token : token + 1
+        if let seen = store.claim, seen != lastSeen {
+            (lastSeen, nextToken) = (seen, Self.token(after: seen.token))
+        }
+        let token = nextToken
         let claim = WriterClaim(token: token, nonce: nonce)
         (self.claim, nextSequence) = (claim, 0)
         return makeBatch([RegistryRecord.claim(claim).encoded], token: token)
+    }
+
+    /// Handles the acknowledgement of a claim. `isHeld` is still false if the broker has dropped it as a duplicate.
+    public mutating func claimAcknowledged() { nextToken = Self.token(after: nextToken) }
+
+    /// Handles the broker's rejection of a claim's epoch or sequence number.
+    ///
+    /// The response does not contain the current epoch. Unless the log shows it, the next claim has the last epoch.
+    public mutating func claimRejected() {
+        nextToken = Self.isLastEpoch(nextToken) ? Self.token(after: nextToken) : nextToken | 0x7fff
     }
 
     /// Returns the next batch of the current claim, or nil if there is none. Call `release` if it is not acknowledged.
@@ -50,7 +66,7 @@ public struct WriterFence: Sendable {
         claim.map { makeBatch(records, token: $0.token) }
     }
 
-    /// Gives the claim up after a failed append. The next claim also fences the failed batch, which may be in flight.
+    /// Gives the claim up after a failed append. The next claim that holds also fences the failed batch.
     public mutating func release() { claim = nil }
 
     private mutating func makeBatch(_ records: [EncodedRecord], token: Int64) -> FencedBatch {
@@ -59,6 +75,8 @@ public struct WriterFence: Sendable {
             producerID: ProducerID(Self.firstProducerID + token >> 15),
             producerEpoch: Int16(token & 0x7fff), baseSequence: nextSequence, records: records)
     }
+
+    private static func token(after token: Int64) -> Int64 { (token + 1) % WriterClaim.tokenLimit }
 
     private static func isLastEpoch(_ token: Int64) -> Bool { token & 0x7fff == 0x7fff }
 }
