@@ -20,6 +20,8 @@ extension Interruption {
             return try withHandler(cancellation.cancel, during: body)
         } catch let error as SQLError {
             throw ConnectError(error)
+        } catch let error as MissingPrivilege {
+            throw ConnectError(.failed, error.message, remedy: error.remedy)
         } catch {
             throw error as? ConnectError ?? ConnectError(.failed, "\(error)")
         }

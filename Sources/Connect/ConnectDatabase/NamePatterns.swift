@@ -35,6 +35,22 @@ package struct NamePatterns: Sendable {
 
     /// Returns true if any of the expressions matches `name`.
     package func matches(_ name: String) throws(ConnectError) -> Bool {
+        try Self.matches(name, anyOf: patterns)
+    }
+
+    /// Returns the expressions that match none of `names`.
+    package func texts(matchingNoneOf names: [String]) throws -> [String] {
+        // Most expressions are plain names, and the set saves matching each of them against every name.
+        let literals = Set(names)
+        return try zip(texts, patterns).filter { text, pattern in
+            try !literals.contains(text.filter { $0 != "\\" })
+                && !names.contains { try Self.matches($0, anyOf: [pattern]) }
+        }.map(\.0)
+    }
+
+    private static func matches(_ name: String, anyOf patterns: [CapturingPattern])
+        throws(ConnectError) -> Bool
+    {
         do { return try patterns.contains { try $0.matches(name) } } catch {
             throw ConnectError(
                 .config, "A regular expression cannot be applied to the name '\(name)': \(error)",

@@ -1,0 +1,25 @@
+package import ConnectAPI
+
+extension Config {
+    /// Returns a problem for each setting of a Java connector that would change or protect data, and that the
+    /// replacement cannot honour.
+    ///
+    /// - Parameter settings: the names, with the values that need no support. A name that ends in `*` is a prefix.
+    package func problems(unsupported settings: KeyValuePairs<String, [String]>) -> [ConfigProblem]
+    {
+        properties.sorted(by: <).compactMap { name, text in
+            let value = text.trimmedAsInJava.lowercased()
+            let rule = settings.first {
+                $0.key.hasSuffix("*") ? name.hasPrefix($0.key.dropLast()) : name == $0.key
+            }
+            guard let accepted = rule?.value, !value.isEmpty,
+                !accepted.contains(where: { $0.lowercased() == value })
+            else { return nil }
+            let remedy =
+                accepted.isEmpty
+                ? "Remove it." : "Remove it, or set it to \(accepted.joined(separator: " or "))."
+            return ConfigProblem(
+                name, "This connector does not support the setting \(name). \(remedy)")
+        }
+    }
+}

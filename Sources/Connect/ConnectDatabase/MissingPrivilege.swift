@@ -1,0 +1,27 @@
+package import SQLClient
+
+/// A permission error of PostgreSQL, with the statement that corrects it. The server names only the object.
+package struct MissingPrivilege: Error, CustomStringConvertible {
+    package let message: String
+    package let remedy: String
+
+    package var description: String { "\(message) \(remedy)" }
+}
+
+extension SQLAddress {
+    /// Runs database calls, and converts a permission error of PostgreSQL into `MissingPrivilege`.
+    ///
+    /// - Parameter remedy: returns the sentences that name the privilege, given the user's name as a SQL identifier.
+    package func explainingPermissionErrors<Result>(
+        in body: () throws -> Result, remedy: (_ user: String) -> String
+    ) throws -> Result {
+        do {
+            return try body()
+        } catch let error as SQLError where error.kind == .permission && product == .postgres {
+            let sentence = error.message.hasSuffix(".") ? error.message : error.message + "."
+            throw MissingPrivilege(
+                message: "The database user lacks a privilege: \(sentence)",
+                remedy: remedy(user.map(product.quoted) ?? "CURRENT_USER"))
+        }
+    }
+}

@@ -1,0 +1,48 @@
+package import ConnectAPI
+
+/// The problems that do not stop a task. Each is logged once, and the task's status shows the latest of each kind.
+package final class TaskWarnings {
+    private struct Kind {
+        let event: String
+        var entries: [(subject: String, text: String)] = []
+    }
+
+    /// The limit on the subjects of one kind. Further ones replace the oldest.
+    private static let subjectsMax = 1_000
+
+    package let log: PluginLog
+    private let report: ([String]) -> Void
+    private var kinds: [Kind] = []
+
+    package init(log: PluginLog, report: @escaping ([String]) -> Void) {
+        self.log = log
+        self.report = report
+    }
+
+    package convenience init(_ context: any TaskContext) {
+        self.init(log: context.log, report: context.reportWarnings)
+    }
+
+    /// Sets the warning about a subject, such as a table, or removes it if `text` is nil.
+    ///
+    /// - Parameter event: the kind of the warning, which is its name in the log.
+    /// - Parameter text: complete sentences that state the subject, the problem and the remedy.
+    package func set(_ event: String, about subject: String = "", _ text: String?) {
+        let kind = kinds.firstIndex { $0.event == event } ?? kinds.count
+        if kind == kinds.count { kinds.append(Kind(event: event)) }
+        let index = kinds[kind].entries.firstIndex { $0.subject == subject }
+        guard text != index.map({ kinds[kind].entries[$0].text }) else { return }
+        if let index { kinds[kind].entries.remove(at: index) }
+        if let text {
+            if kinds[kind].entries.count == Self.subjectsMax { kinds[kind].entries.removeFirst() }
+            kinds[kind].entries.append((subject, text))
+            log.warn(event, ["warning": text])
+        }
+        report(
+            kinds.compactMap { kind in
+                let others = kind.entries.count - 1
+                let suffix = others > 0 ? " The log has \(others) more under \(kind.event)." : ""
+                return kind.entries.last.map { $0.text + suffix }
+            })
+    }
+}
