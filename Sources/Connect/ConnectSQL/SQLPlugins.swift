@@ -4,5 +4,6 @@ public import ConnectAPI
 public enum SQLPlugins {
     public static let all: [Plugin] = [
         .source(SQLSourceConnector.self), .sink(SQLSinkConnector.self),
+        .sink(DebeziumSinkConnector.self),
     ]
 }

@@ -6,25 +6,25 @@ internal import SQLClient
 
 /// The settings that the source and the sink share.
 struct DatabaseSettings {
-    private enum Quoting: String, CaseIterable { case always, never }
+    enum Quoting: String, CaseIterable { case always, never }
 
-    private static let url = ConfigKey.string(
+    static let url = ConfigKey.string(
         "connection.url", "The JDBC URL of a PostgreSQL, MariaDB, MySQL or SQLite database."
     ).secret().map { url throws(InvalidValue) in
         do throws(SQLError) { return try SQLAddress(jdbcURL: url) } catch {
             throw InvalidValue(error.description)
         }
     }
-    private static let user = ConfigKey.string("connection.user", "The database user.").optional()
-    private static let password = ConfigKey.password("connection.password", "The user's password.")
+    static let user = ConfigKey.string("connection.user", "The database user.").optional()
+    static let password = ConfigKey.password("connection.password", "The user's password.")
         .optional()
-    private static let timeZone = ConfigKey.string(
+    static let timeZone = ConfigKey.string(
         "db.timezone", default: "UTC", "The time zone of the timestamp columns that have none."
     ).map { id throws(InvalidValue) in
         guard let zone = TimeZone(id: id) else { throw InvalidValue("The time zone is unknown.") }
         return zone
     }
-    private static let quoting = ConfigKey<Quoting>.choice(
+    static let quoting = ConfigKey<Quoting>.choice(
         "quote.sql.identifiers", default: .always,
         "With never, PostgreSQL names are folded to lower case.")
 
@@ -33,6 +33,14 @@ struct DatabaseSettings {
     private static let probeLimits = (hosts: 3, timeout: Duration.seconds(10))
 
     static let definition: ConfigDefinition = [url, user, password, timeZone, quoting]
+
+    /// The settings of both JDBC connectors that this module cannot honour.
+    static let unsupported: KeyValuePairs<String, [String]> = [
+        "jdbc.credentials.provider.class": [
+            "io.confluent.connect.jdbc.util.DefaultJdbcCredentialsProvider"
+        ],
+        "timestamp.fields.list": [], "sql.complex.types.enable": ["false"], "query.masked": [],
+    ]
 
     private(set) var address: SQLAddress
     let timeZone: TimeZone

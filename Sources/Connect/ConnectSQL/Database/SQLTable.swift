@@ -8,6 +8,14 @@ struct SQLTable: Hashable, CustomStringConvertible {
     var description: String { parts.joined(separator: ".") }
 
     func sql(_ product: SQLProduct) -> String { parts.map(product.quoted).joined(separator: ".") }
+
+    /// The table's schema in PostgreSQL, as SQL. A name without one is assumed to be in the default schema.
+    var schemaSQL: String { SQLProduct.postgres.quoted(parts.dropLast().last ?? "public") }
+
+    /// Returns the remedy for a PostgreSQL user who lacks one of `privileges`.
+    func grant(_ privileges: String, to user: String) -> String {
+        "Run GRANT USAGE ON SCHEMA \(schemaSQL) TO \(user); GRANT \(privileges) ON \(sql(.postgres)) TO \(user)."
+    }
 }
 
 /// A column of a table.
@@ -16,6 +24,8 @@ struct TableColumn {
     var kind: SQLColumn.Kind
     var isRequired = false
     var isAutoIncrement = false
+    /// PostgreSQL's name of the type, such as `interval`. It is empty for other databases.
+    var typeName = ""
 }
 
 extension [TableColumn] {
@@ -32,7 +42,9 @@ extension SQLConnection {
             switch product {
             case .postgres:
                 """
-                SELECT attname, attnotnull, attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE 'nextval(%'
+                SELECT attname, attnotnull, attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE 'nextval(%',
+                    atttypid::regtype,
+                    (SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class WHERE oid = attrelid)
                 FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
                 WHERE attrelid = to_regclass(\(table.sql(product))) AND attnum > 0 AND NOT attisdropped
                 """
@@ -48,13 +60,17 @@ extension SQLConnection {
                 FROM pragma_table_info(\(table.name))
                 """
             }
-        let properties = try rows(query).filter { $0.count == 3 }
-        guard !properties.isEmpty else { return nil }
-        return try columns(in: table.sql(product)).map { column in
+        let properties = try rows(query).filter { $0.count == (product == .postgres ? 5 : 3) }
+        guard let first = properties.first else { return nil }
+        // The row type has the columns too, and a sink that only inserts may lack the SELECT privilege for the table.
+        let rowType =
+            product == .postgres ? first[4].text.map { "(SELECT (NULL::\($0)).*) t" } : nil
+        return try columns(in: rowType ?? table.sql(product)).map { column in
             let row = properties.first { $0[0].text == column.name }
             return TableColumn(
                 name: column.name, kind: column.kind, isRequired: row?[1].isTrue ?? false,
-                isAutoIncrement: row?[2].isTrue ?? false)
+                isAutoIncrement: row?[2].isTrue ?? false,
+                typeName: product == .postgres ? row?[3].text ?? "" : "")
         }
     }
 

@@ -6,6 +6,7 @@ internal import SQLClient
 final class SQLSinkConnector: SinkConnector {
     static let descriptor = PluginDescriptor(
         className: "io.confluent.connect.jdbc.JdbcSinkConnector",
+        aliases: ["JdbcSink", "JdbcSinkConnector"],
         summary: "Writes records to a PostgreSQL, MariaDB or SQLite database.",
         config: SinkSettings.definition)
     static let taskClassName = "io.confluent.connect.jdbc.sink.JdbcSinkTask"
@@ -27,9 +28,7 @@ final class SQLSinkConnector: SinkConnector {
     static func makeTask(config: Config, context: any SinkTaskContext) throws(ConnectError)
         -> any SinkTask
     {
-        let settings = try SinkSettings(config)
-        guard settings.problems.isEmpty else { throw ConnectError(settings.problems) }
-        return SQLSinkTask(settings, context: context)
+        try SQLSinkTask(SinkSettings(config), context: context)
     }
 }
 
@@ -37,13 +36,16 @@ final class SQLSinkConnector: SinkConnector {
 final class SQLSinkTask: SinkTask {
     private let settings: SinkSettings
     private let context: any SinkTaskContext
+    private let warnings: TaskWarnings
     private let cancellation = SQLCancellation()
     private var writer: TableWriter?
     private var consecutiveFailures = 0
 
-    init(_ settings: SinkSettings, context: any SinkTaskContext) {
+    init(_ settings: SinkSettings, context: any SinkTaskContext) throws(ConnectError) {
+        guard settings.problems.isEmpty else { throw ConnectError(settings.problems) }
         self.settings = settings
         self.context = context
+        warnings = TaskWarnings(context)
     }
 
     func put(_ records: [SinkRecord]) throws(ConnectError) {
@@ -54,7 +56,7 @@ final class SQLSinkTask: SinkTask {
                     try writer
                     ?? TableWriter(
                         settings.database.connect(context, cancellation: cancellation),
-                        settings: settings, log: context.log)
+                        settings: settings, warnings: warnings)
                 self.writer = writer
                 try write(records, with: writer)
             }

@@ -10,7 +10,7 @@ struct SinkField {
         case valueField(Field)
     }
 
-    let name: String
+    private(set) var name: String
     let schema: Schema
     let origin: Origin
     let isKey: Bool
@@ -31,8 +31,24 @@ struct SinkField {
     static func fields(of shape: RecordShape, settings: SinkSettings) throws(ConnectError)
         -> [SinkField]
     {
+        guard shape.action != .truncate else { return [] }
+        return try keyAndValueFields(of: shape, settings: settings).map { field in
+            // Debezium's sink restores a column name that the source has adjusted.
+            guard settings.debezium != nil,
+                let original = field.schema.parameter("__debezium.source.column.name")
+            else { return field }
+            var renamed = field
+            renamed.name = original
+            return renamed
+        }
+    }
+
+    private static func keyAndValueFields(of shape: RecordShape, settings: SinkSettings)
+        throws(ConnectError)
+        -> [SinkField]
+    {
         let keys = try keyFields(of: shape, settings: settings)
-        guard !shape.isDelete else { return keys }
+        guard shape.action == .write else { return keys }
         guard let schema = shape.value, schema.kind == .struct else {
             throw ConnectError(
                 .data, "The record's value is not a struct with a schema.",
@@ -40,10 +56,9 @@ struct SinkField {
                     "Use a converter that provides schemas, such as JsonConverter with schemas.enable=true."
             )
         }
-        let selected = settings[SinkSettings.valueFields]
         let others = schema.fields.filter { field in
             !keys.contains { $0.name == field.name }
-                && (selected.isEmpty || selected.contains(field.name))
+                && settings.selects(field: field.name, of: shape.topic)
         }
         guard !keys.isEmpty || !others.isEmpty else {
             throw ConnectError(.data, "The record has no field to write.")
@@ -75,13 +90,13 @@ struct SinkField {
             guard let schema = mode == .recordKey ? shape.key : shape.value else {
                 throw ConnectError(
                     .data, "The record's \(part) is null or has no schema.",
-                    remedy: "Change pk.mode or the converter.")
+                    remedy: "Change \(settings.names.keyMode) or the converter.")
             }
             if mode == .recordKey, schema.kind != .struct {
                 guard names.count == 1 else {
                     throw ConnectError(
                         .data, "The record's key is not a struct.",
-                        remedy: "Name its column in pk.fields.")
+                        remedy: "Name its column in \(settings.names.keyFields).")
                 }
                 return [SinkField(name: names[0], schema: schema, origin: .key, isKey: true)]
             }
@@ -89,7 +104,7 @@ struct SinkField {
             guard !fields.isEmpty, fields.count >= names.count else {
                 throw ConnectError(
                     .data, "The record's \(part) lacks a field of the primary key.",
-                    remedy: "Correct pk.fields.")
+                    remedy: "Correct \(settings.names.keyFields).")
             }
             return fields.map {
                 SinkField(
@@ -105,11 +120,14 @@ struct RecordShape: Hashable {
     let topic: String
     let key: Schema?
     let value: Schema?
-    let isDelete: Bool
+    let action: RowChange.Action
+    let source: [String]
 
-    init(_ record: ConnectRecord) {
+    init(_ change: RowChange) {
+        let record = change.record.record
         topic = record.topic
-        isDelete = record.value.value.isNull
+        action = change.action
+        source = change.source
         // A struct's own schema describes its values, whatever a transform has declared.
         key = record.key.value.isNull ? nil : record.key.value.struct?.schema ?? record.key.schema
         value = record.value.value.struct?.schema

@@ -1,5 +1,6 @@
 internal import ConnectAPI
 internal import ConnectConverters
+internal import ConnectDatabase
 internal import SQLClient
 
 /// The settings of the SQL sink, with the names and defaults of the JDBC sink connector.
@@ -55,15 +56,47 @@ struct SinkSettings {
 
     let config: Config
     let database: DatabaseSettings
+    /// The original settings, if the connector is configured as Debezium's sink.
+    private(set) var debezium: DebeziumSinkSettings?
 
     init(_ config: Config) throws(ConnectError) {
         self.config = config
         database = try DatabaseSettings(config)
     }
 
+    init(_ debezium: DebeziumSinkSettings) throws(ConnectError) {
+        try self.init(Self.definition.parse(debezium.translated))
+        self.debezium = debezium
+    }
+
+    var encoder: ValueEncoder {
+        ValueEncoder(database: database, createsDebeziumTypes: debezium != nil)
+    }
+
+    /// The names of the settings that error messages recommend.
+    var names:
+        (
+            keyMode: String, keyFields: String, table: String, fields: String, creation: String,
+            evolution: String
+        )
+    {
+        guard debezium != nil else {
+            return (
+                "pk.mode", "pk.fields", "table.name.format", "fields.whitelist", "auto.create=true",
+                "auto.evolve=true"
+            )
+        }
+        return (
+            "primary.key.mode", "primary.key.fields", "collection.name.format",
+            "field.include.list",
+            "schema.evolution=basic", "schema.evolution=basic"
+        )
+    }
+
     subscript<Parsed>(key: ConfigKey<Parsed>) -> Parsed { config[key] }
 
     var problems: [ConfigProblem] {
+        if let debezium { return debezium.problems }
         let mode = self[Self.keyMode]
         let checks: [(isViolated: Bool, message: String)] = [
             (self[Self.deletes] && mode != .recordKey, "delete.enabled needs pk.mode=record_key."),
@@ -77,12 +110,23 @@ struct SinkSettings {
             ),
         ]
         return checks.filter(\.isViolated).map { ConfigProblem(Self.keyMode.name, $0.message) }
+            + config.problems(unsupported: DatabaseSettings.unsupported)
     }
 
-    /// Returns a topic's table. A dot separates the schema from the table, except in SQLite.
-    func table(for topic: String) -> SQLTable {
-        let template = TextTemplate(self[Self.tableFormat], placeholders: ["topic"])
-        let name = database.storedName(template.render([topic]))
+    /// Returns true if a field of the value becomes a column.
+    func selects(field: String, of topic: String) -> Bool {
+        debezium?.selects(field: field, of: topic)
+            ?? (self[Self.valueFields].isEmpty || self[Self.valueFields].contains(field))
+    }
+
+    /// Returns the table for records of one shape. A dot separates the schema from the table, except in SQLite.
+    func table(for shape: RecordShape) -> SQLTable {
+        let fields =
+            shape.source.isEmpty ? [] : DebeziumSinkSettings.sourceFields.map { "source." + $0 }
+        let template = TextTemplate(self[Self.tableFormat], placeholders: ["topic"] + fields)
+        let topic =
+            debezium?.replacesDots == true ? shape.topic.replacing(".", with: "_") : shape.topic
+        let name = database.storedName(template.render([topic] + shape.source))
         return SQLTable(
             parts: database.product == .sqlite
                 ? [name] : name.split(separator: ".").map(String.init))

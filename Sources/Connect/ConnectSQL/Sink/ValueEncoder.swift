@@ -12,8 +12,15 @@ struct ValueEncoder {
         "io.debezium.time.NanoTimestamp": (1, 1_000),
     ]
     private static let variableScaleDecimal = "io.debezium.data.VariableScaleDecimal"
+    /// The numbers with which Debezium represents the timestamps `infinity` and `-infinity`.
+    private static let infinities: [Int64: String] = [
+        9_223_372_036_825_200_000: "infinity", -9_223_372_036_832_400_000: "-infinity",
+    ]
+    static let json = "io.debezium.data.Json"
 
     let database: DatabaseSettings
+    /// True if new columns have the SQL types that Debezium's logical types stand for.
+    let createsDebeziumTypes: Bool
 
     private var product: SQLProduct { database.product }
 
@@ -22,6 +29,7 @@ struct ValueEncoder {
         func pick(_ postgres: String, _ mariaDB: String, _ sqlite: String) -> String {
             product == .postgres ? postgres : product == .mariaDB ? mariaDB : sqlite
         }
+        if createsDebeziumTypes, let type = debeziumColumnType(schema) { return type }
         let number = SQLColumn.Kind.decimal(precision: 0, scale: 0)
         switch schema.logicalType {
         case .decimal(let scale):
@@ -60,7 +68,16 @@ struct ValueEncoder {
     }
 
     /// Returns the parameter for a column of the given kind, or nil if the value cannot be stored in it.
-    func parameter(_ value: Value, schema: Schema, kind: SQLColumn.Kind) -> SQLValue? {
+    ///
+    /// - Parameter typeName: the name of the column's type, which matters only for PostgreSQL.
+    func parameter(_ value: Value, schema: Schema, kind: SQLColumn.Kind, typeName: String)
+        -> SQLValue?
+    {
+        if product == .postgres, let name = schema.name,
+            let text = Self.postgresText(value, name: name, schema: schema, typeName: typeName)
+        {
+            return .text(text)
+        }
         if [.date, .time, .timestamp, .zonedTimestamp].contains(kind),
             let time = debeziumTime(value, schema: schema)
         {
@@ -102,6 +119,52 @@ struct ValueEncoder {
         return product == .postgres ? "'\\x\(bytes.hexadecimal)'" : "x'\(bytes.hexadecimal)'"
     }
 
+    private func debeziumColumnType(_ schema: Schema) -> (sql: String, kind: SQLColumn.Kind)? {
+        let prefix = "io.debezium."
+        guard product != .sqlite, let name = schema.name, name.hasPrefix(prefix) else { return nil }
+        let isPostgres = product == .postgres
+        switch name.dropFirst(prefix.count) {
+        case "time.Date": return ("DATE", .date)
+        case "time.Time", "time.MicroTime", "time.NanoTime": return ("TIME(6)", .time)
+        case "time.Timestamp", "time.MicroTimestamp", "time.NanoTimestamp":
+            return (isPostgres ? "TIMESTAMP" : "DATETIME(6)", .timestamp)
+        case "time.ZonedTimestamp":
+            return isPostgres ? ("TIMESTAMPTZ", .zonedTimestamp) : ("DATETIME(6)", .timestamp)
+        case "data.Json": return ("JSON", .text)
+        case "time.ZonedTime" where isPostgres: return ("TIMETZ", .text)
+        case "time.MicroDuration" where isPostgres: return ("INTERVAL", .text)
+        case "data.Uuid" where isPostgres: return ("UUID", .text)
+        case "data.Xml" where isPostgres: return ("XML", .text)
+        case "data.Bits" where isPostgres: return ("BIT VARYING", .text)
+        default: return nil
+        }
+    }
+
+    /// Returns the text of a value that PostgreSQL would misread in Debezium's representation.
+    private static func postgresText(_ value: Value, name: String, schema: Schema, typeName: String)
+        -> String?
+    {
+        if name == "io.debezium.time.MicroDuration", typeName == "interval",
+            let number = value.integer
+        {
+            let fraction = String(1_000_000 + number.magnitude % 1_000_000).dropFirst()
+            let (hours, seconds) = (number.magnitude / 1_000_000).quotientAndRemainder(
+                dividingBy: 3_600)
+            return "\(number < 0 ? "-" : "")\(hours):\(seconds / 60):\(seconds % 60).\(fraction)"
+        }
+        if name == "io.debezium.data.Bits", typeName.hasPrefix("bit"),
+            case .bytes(let bytes) = value
+        {
+            // The bytes are little-endian. Only a column of the type bit(n) has a known number of leading zeros.
+            let digits = bytes.reversed().map { String(256 + Int($0), radix: 2).dropFirst() }
+                .joined().drop { $0 == "0" }
+            let length = schema.parameter("length").flatMap { UInt16($0) }.map(Int.init) ?? 1
+            return String(repeating: "0", count: max(length - digits.count, 0)) + digits
+        }
+        guard typeName.hasPrefix("timestamp"), debeziumUnits[name] != nil else { return nil }
+        return value.integer.flatMap { infinities[$0] }
+    }
+
     /// A numeric column receives milliseconds, as from SQLite's JDBC driver.
     private func temporal(_ time: SQLDateTime, natural: SQLColumn.Kind, kind: SQLColumn.Kind)
         -> SQLValue
@@ -137,7 +200,9 @@ struct ValueEncoder {
         else { return nil }
         var items: [String] = []
         for element in elements {
-            guard var value = parameter(element, schema: schema, kind: kind) else { return nil }
+            guard var value = parameter(element, schema: schema, kind: kind, typeName: "") else {
+                return nil
+            }
             if case .bytes(let bytes) = value { value = .text("\\x" + bytes.hexadecimal) }
             let escaped = value.text?.utf8.flatMap {
                 #""\"#.utf8.contains($0) ? [UInt8(ascii: "\\"), $0] : [$0]

@@ -3,7 +3,15 @@ internal import SQLClient
 
 /// The table, the columns and the statements for the records of one shape.
 final class WritePlan {
-    enum Operation { case insert, upsert, update, delete }
+    enum Operation { case insert, upsert, update, delete, truncate }
+
+    struct Row {
+        /// The parameters, in the order of the columns.
+        var values: [SQLValue] = []
+        /// The positions of the parameters that are placeholders for unchanged values.
+        var unchanged: [Int] = []
+        let record: SinkRecord
+    }
 
     /// SQLite's limit on the parameters of a statement, which is the lowest of the three databases.
     private static let parametersMax = 32_766
@@ -17,49 +25,75 @@ final class WritePlan {
     /// The number of rows that fit in one statement.
     let rowsMax: Int
 
-    private let columns: [(field: SinkField, kind: SQLColumn.Kind)]
+    private let columns: [(field: SinkField, target: TableColumn)]
     private let names: [String]
     private let encoder: ValueEncoder
     private let usesDefaults: Bool
-    /// The parameters that stand for an unchanged value, in a text, binary or array column.
-    private let placeholders: [SQLValue]
+    /// The values that stand for an unchanged value, in a field of text, bytes or an array.
+    private let placeholders: [Value]
+    /// The clause that lets an INSERT set an identity column, as Debezium's sink does.
+    private let overriding: String
+    private let fieldsSetting: String
 
     private var product: SQLProduct { encoder.database.product }
 
     /// Creates a plan. `targets` has the column of each field.
     init(
-        table: SQLTable, fields: [SinkField], targets: [TableColumn], isDelete: Bool,
+        table: SQLTable, fields: [SinkField], targets: [TableColumn], action: RowChange.Action,
         settings: SinkSettings
     ) {
         self.table = table
-        encoder = ValueEncoder(database: settings.database)
-        columns = zip(fields, targets).map { ($0, $1.kind) }
+        encoder = settings.encoder
+        columns = zip(fields, targets).map { ($0, $1) }
         names = targets.map { settings.database.product.quoted($0.name) }
         keyCount = fields.count(where: \.isKey)
         usesDefaults = settings[SinkSettings.usesDefaults]
         let mode = settings[SinkSettings.insertMode]
         operation =
-            isDelete ? .delete : mode == .insert ? .insert : mode == .upsert ? .upsert : .update
+            switch action {
+            case .write: mode == .insert ? .insert : mode == .upsert ? .upsert : .update
+            case .delete: .delete
+            case .truncate: .truncate
+            }
         let limit =
             operation == .update
             ? 1
-            : isDelete && keyCount > 1
+            : action == .delete && keyCount > 1
                 ? Self.conditionsMax : Self.parametersMax / max(fields.count, 1)
         rowsMax = max(min(limit, settings[SinkSettings.batchSize]), 1)
         let marker = settings[SinkSettings.placeholder]
-        let numbers = marker.utf8.map { "\"\($0)\"" }.joined(separator: ",")
+        let (text, bytes) = (Value.string(marker), Value.bytes(Array(marker.utf8)))
         placeholders =
             marker.isEmpty || mode == .insert
             ? []
             : [
-                .text(marker), .bytes(Array(marker.utf8)), .text("{\"\(marker)\"}"),
-                .text("{\(numbers)}"),
+                text, bytes, .array([text]), .array([bytes]),
+                .array(marker.utf8.map { .int32(Int32($0)) }),
+                .array(marker.utf8.map { .int64(Int64($0)) }),
             ]
+        overriding =
+            settings.debezium != nil && settings.database.product == .postgres
+            ? " OVERRIDING SYSTEM VALUE" : ""
+        fieldsSetting = settings.names.fields
     }
 
-    /// Returns a record's parameters, in the order of the columns.
-    func row(_ record: SinkRecord) throws(ConnectError) -> [SQLValue] {
-        try columns.map { field, kind throws(ConnectError) in
+    /// The PostgreSQL privileges that the statements need.
+    var privileges: String {
+        switch operation {
+        case .insert: "INSERT"
+        case .upsert: "SELECT, INSERT, UPDATE"
+        case .update: "SELECT, UPDATE"
+        case .delete, .truncate: "SELECT, DELETE"
+        }
+    }
+
+    /// Returns the names of columns, for a message.
+    func names(at indexes: [Int]) -> String { indexes.map { names[$0] }.joined(separator: ", ") }
+
+    func row(_ record: SinkRecord) throws(ConnectError) -> Row {
+        var row = Row(record: record)
+        row.values.reserveCapacity(columns.count)
+        for (field, target) in columns {
             var value = field.value(in: record)
             if value.isNull, usesDefaults || !field.schema.isOptional {
                 value = field.schema.defaultValue
@@ -67,31 +101,40 @@ final class WritePlan {
             guard !field.isKey || !value.isNull else {
                 throw ConnectError(.data, "The field '\(field.name)' of the primary key is null.")
             }
-            guard let parameter = encoder.parameter(value, schema: field.schema, kind: kind) else {
+            if !field.isKey, placeholders.contains(value) {
+                row.unchanged.append(row.values.count)
+                // If the row must be inserted, a JSON column accepts the placeholder only as a JSON string.
+                if field.schema.name == ValueEncoder.json, let text = value.string {
+                    value = .string("\"\(text)\"")
+                }
+            }
+            guard
+                let parameter = encoder.parameter(
+                    value, schema: field.schema, kind: target.kind, typeName: target.typeName)
+            else {
                 throw ConnectError(
                     .data,
                     "The field '\(field.name)' of the type \(value.typeName) cannot be stored in \(table).",
                     remedy:
-                        "Flatten or convert it with a transform, or leave it out of fields.whitelist."
+                        "Flatten or convert it with a transform, or leave it out of \(fieldsSetting)."
                 )
             }
-            return parameter
+            row.values.append(parameter)
         }
-    }
-
-    /// Returns true if the row has a placeholder for an unchanged value.
-    func isPartial(_ row: [SQLValue]) -> Bool {
-        row[keyCount...].contains(where: placeholders.contains)
+        return row
     }
 
     /// Returns the statement for up to `rowsMax` rows.
     func statement(_ rows: [[SQLValue]]) -> SQLStatement {
         switch operation {
-        case .update: return update(rows[0])
+        case .update: return update(rows[0], except: [])
+        // MariaDB's TRUNCATE would commit the transaction.
+        case .truncate: return "DELETE FROM \(sql: table.sql(product))"
         case .delete: return delete(rows)
         case .insert, .upsert:
             var statement: SQLStatement =
-                "INSERT INTO \(sql: table.sql(product)) (\(sql: names.joined(separator: ", "))) VALUES "
+                "INSERT INTO \(sql: table.sql(product)) (\(sql: names.joined(separator: ", ")))"
+            statement.append(sql: overriding + " VALUES ")
             for (index, row) in rows.enumerated() {
                 statement.append(sql: index == 0 ? "" : ",")
                 statement.append(list: row)
@@ -101,10 +144,10 @@ final class WritePlan {
         }
     }
 
-    /// Returns an UPDATE of the columns that have no placeholder.
-    func update(_ row: [SQLValue]) -> SQLStatement {
+    /// Returns an UPDATE of the columns other than those at `unchanged`.
+    func update(_ row: [SQLValue], except unchanged: [Int]) -> SQLStatement {
         var statement: SQLStatement = "UPDATE \(sql: table.sql(product)) SET "
-        let changed = row.indices.dropFirst(keyCount).filter { !placeholders.contains(row[$0]) }
+        let changed = row.indices.dropFirst(keyCount).filter { !unchanged.contains($0) }
         append(changed.isEmpty ? [0] : changed, of: row, separator: ", ", to: &statement)
         statement.append(sql: " WHERE ")
         append(Array(0..<keyCount), of: row, separator: " AND ", to: &statement)

@@ -57,7 +57,7 @@ struct RowConverter {
         case .time: .time
         case .decimal(let precision, let scale):
             decimal(
-                precision: precision, scale: scale, mapping: settings[SourceSettings.numericMapping]
+                precision: precision, scale: scale, mapping: settings.effectiveNumericMapping
             )
         case .timestamp, .zonedTimestamp:
             switch settings[SourceSettings.granularity] {

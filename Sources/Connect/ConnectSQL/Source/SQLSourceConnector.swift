@@ -119,7 +119,12 @@ final class SQLSourceTask: SourceTask {
                     Self.pollTimeout))
             return nil
         }
-        try poller.start(on: connection)
+        try settings.database.address.explainingPermissionErrors {
+            try poller.start(on: connection)
+        } remedy: { user in
+            poller.table?.grant("SELECT", to: user)
+                ?? "Grant \(user) the SELECT privilege on the query's tables."
+        }
         return poller
     }
 

@@ -91,6 +91,9 @@ struct SourceSettings {
     static let numericMapping = ConfigKey<NumericMapping>.choice(
         "numeric.mapping", default: .decimal,
         "Whether to convert decimal columns to integers or doubles.")
+    static let mapsPrecision = ConfigKey.boolean(
+        "numeric.precision.mapping", default: false,
+        "True means numeric.mapping=precision_only, unless that is set.")
     static let granularity = ConfigKey<Granularity>.choice(
         "timestamp.granularity", default: .logical, "The representation of timestamps.")
 
@@ -101,7 +104,7 @@ struct SourceSettings {
             validatesRequired, query, querySuffix, namesIncluded, namesExcluded, included, excluded,
             schemaPattern,
             catalogPattern, tableTypes, topicPrefix, pollInterval, discoveryInterval, batchSize,
-            numericMapping, granularity,
+            numericMapping, mapsPrecision, granularity,
         ]
 
     let config: Config
@@ -114,8 +117,14 @@ struct SourceSettings {
 
     subscript<Parsed>(key: ConfigKey<Parsed>) -> Parsed { config[key] }
 
+    var effectiveNumericMapping: NumericMapping {
+        let usesEarlier =
+            self[Self.mapsPrecision] && config.properties[Self.numericMapping.name] == nil
+        return usesEarlier ? .precisionOnly : self[Self.numericMapping]
+    }
+
     var problems: [ConfigProblem] {
-        var problems: [ConfigProblem] = []
+        var problems = config.problems(unsupported: DatabaseSettings.unsupported)
         let selectsTables = !self[Self.namesIncluded].isEmpty || !self[Self.included].isEmpty
         if !self[Self.query].isEmpty, selectsTables || self[Self.topicPrefix].isEmpty {
             problems.append(

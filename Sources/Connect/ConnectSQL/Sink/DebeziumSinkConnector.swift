@@ -1,0 +1,32 @@
+internal import ConnectAPI
+
+/// The SQL sink with the settings of Debezium's JDBC sink. It reads change events without a transform.
+final class DebeziumSinkConnector: SinkConnector {
+    static let descriptor = PluginDescriptor(
+        className: "io.debezium.connector.jdbc.JdbcSinkConnector", aliases: ["DebeziumJdbcSink"],
+        summary: "Applies change events to a PostgreSQL, MariaDB or SQLite database.",
+        config: DebeziumSinkSettings.definition)
+    static let taskClassName = "io.debezium.connector.jdbc.JdbcSinkConnectorTask"
+
+    private let config: Config
+    private let settings: SinkSettings
+    private let context: any ConnectorContext
+
+    init(config: Config, context: any ConnectorContext) throws(ConnectError) {
+        self.config = config
+        settings = try SinkSettings(DebeziumSinkSettings(config))
+        self.context = context
+    }
+
+    func validate() -> [ConfigProblem] { settings.problems + settings.database.validate(context) }
+
+    func taskConfigs(maxTasks: Int) -> [[String: String]] {
+        Array(repeating: config.properties, count: maxTasks)
+    }
+
+    static func makeTask(config: Config, context: any SinkTaskContext) throws(ConnectError)
+        -> any SinkTask
+    {
+        try SQLSinkTask(SinkSettings(DebeziumSinkSettings(config)), context: context)
+    }
+}
