@@ -176,6 +176,9 @@ CASES = {
     "rewrite": {**PEOPLE, "settings": transform(
         "ExtractNewRecordState", delete_tombstone_handling_mode="rewrite-with-tombstone",
         add_fields="op,table,source.schema,db:database", add_headers="op,table")},
+    "routed": {**PEOPLE, "settings": transform(
+        "ByLogicalTableRouter", topic_regex=r"(.*)\.people", topic_replacement="$1.all-people",
+        key_field_regex=r".*\.(.*)", key_field_replacement="from-$1", schema_name_adjustment_mode="avro")},
     "outbox": {**OUTBOX, "settings": {**ROUTE, **transform(
         "outbox.EventRouter", route_topic_replacement="outbox.event.${routedByValue}")}},
     "expanded": {**OUTBOX, "settings": {**ROUTE, **transform(

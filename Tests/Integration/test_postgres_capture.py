@@ -85,8 +85,12 @@ class CaptureTestCase(WorkerTestCase):
     def wait(self, condition, what):
         return self.worker.wait(self.name, condition, what)
 
-    def status(self):
-        return json.dumps(self.worker.request("GET", f"/connectors/{self.name}/status")[1])
+    def status(self, name=None):
+        return json.dumps(self.worker.request("GET", f"/connectors/{name or self.name}/status")[1])
+
+    def wait_for_status(self, *texts, name=None):
+        eventually(lambda: all(json.dumps(text)[1:-1] in self.status(name) for text in texts),
+                   lambda: f"{texts} in {self.status(name)}")
 
     def slot(self, column):
         return self.sql(f"SELECT {column} FROM pg_replication_slots WHERE slot_name = '{self.name}'")[0][0]

@@ -29,9 +29,6 @@ class EdgeCases(CaptureTestCase):
         eventually(lambda: len(self.events()) >= count, lambda: self.worker.log()[-2000:], 60)
         return self.events()
 
-    def wait_for_log(self, pattern):
-        eventually(lambda: pattern in self.worker.log(), pattern, 60)
-
     def test_snapshot_has_all_rows_of_a_table_that_is_rewritten_while_it_begins(self):
         self.prepare_signals("rewrite")
         self.snapshot_during("ALTER TABLE items ALTER version TYPE bigint")
@@ -70,7 +67,7 @@ class EdgeCases(CaptureTestCase):
         self.sql(r"INSERT INTO items VALUES (U&'e\0301'); UPDATE items SET id = U&'\00e9'; INSERT INTO items VALUES (1)")
         self.assertEqual([event["op"] for event in self.wait_for_events(3)][:3], ["c", "d", "c"])
 
-    def test_quoted_names_are_captured_and_a_replica_identity_without_the_key_is_logged(self):
+    def test_quoted_names_are_captured_and_a_replica_identity_without_the_key_is_a_warning(self):
         table = '''"Odd; ""schema"."it's 表"'''
         self.prepare("quoted", publication_autocreate_mode="filtered", setup=ITEMS + f'''
             CREATE SCHEMA "Odd; ""schema"; CREATE TABLE {table} ("a""b" int PRIMARY KEY, "é $1" int NOT NULL
@@ -81,7 +78,7 @@ class EdgeCases(CaptureTestCase):
         self.sql(f"INSERT INTO {table} VALUES (2, 2)")
         self.assertEqual([event["after"] for event in self.wait_for_events(2)],
                          [{'a"b': 1, "é $1": 1}, {'a"b': 2, "é $1": 2}])
-        self.wait_for_log("keyNotInReplicaIdentity connector=quoted")
+        self.wait_for_status("replica identity lacks a column of the key")
 
     def test_a_second_connector_does_not_remove_tables_from_a_shared_publication(self):
         self.prepare("shared", setup=ITEMS + SIGNALS, publication_autocreate_mode="filtered",
@@ -93,10 +90,10 @@ class EdgeCases(CaptureTestCase):
         self.sql("INSERT INTO items VALUES (1)")
         self.wait_for_events(1)
 
-    def test_a_captured_table_that_the_publication_lacks_is_logged(self):
+    def test_a_captured_table_that_the_publication_lacks_is_a_warning(self):
         self.prepare("lacking", setup=ITEMS + SIGNALS + "CREATE PUBLICATION dbz_publication FOR TABLE signals;")
         self.start_streaming()
-        self.wait_for_log("tablesNotPublished connector=lacking task=0 count=1 tables=public.items")
+        self.wait_for_status("dbz_publication lacks them: public.items.")
 
     def test_snapshot_has_a_partition_that_is_published_without_its_root(self):
         self.prepare("leaf", rows=3, publish_via_partition_root="true", publication_autocreate_mode="filtered",

@@ -3,9 +3,10 @@ internal import SQLClient
 
 /// The plug-ins of this module.
 public enum PostgresPlugins {
-    public static let all: [Plugin] = [
-        .source(PostgresConnector.self), ExtractNewRecordState.plugin, EventRouter.plugin,
-    ]
+    public static let all: [Plugin] =
+        [
+            .source(PostgresConnector.self), ExtractNewRecordState.plugin, EventRouter.plugin,
+        ] + LogicalTableRouter.plugins
 }
 
 /// Change data capture from PostgreSQL, with the settings, events and offsets of Debezium's connector.
@@ -16,9 +17,13 @@ final class PostgresConnector: SourceConnector {
         config: PostgresKeys.definition)
     static let taskClassName = "io.debezium.connector.postgresql.PostgresConnectorTask"
 
+    private let config: Config
     private let settings: PostgresSettings
 
-    init(config: Config, context: any ConnectorContext) { settings = PostgresSettings(config) }
+    init(config: Config, context: any ConnectorContext) {
+        self.config = config
+        settings = PostgresSettings(config)
+    }
 
     var supportsExactlyOnce: Bool { true }
 
@@ -44,7 +49,7 @@ final class PostgresConnector: SourceConnector {
         }
     }
 
-    func taskConfigs(maxTasks: Int) -> [[String: String]] { [settings.config.properties] }
+    func taskConfigs(maxTasks: Int) -> [[String: String]] { [config.properties] }
 
     func alterOffsets(_ offsets: [SourcePartition: SourceOffset?]) throws(ConnectError) -> Bool {
         for case let offset? in offsets.values { _ = try CapturePosition(offset) }

@@ -14,10 +14,13 @@ final class PostgresSourceTask: SourceTask {
     private static let lingersMax = 4
     /// The limit on the database bytes of one poll, including those of ignored changes.
     private static let batchBytesMax = 1 << 20
+    /// The time between checks of the publication, in units of `status.update.interval.ms`. The default is a minute.
+    private static let idleIntervalsPerCheck = 6
 
     private let settings: PostgresSettings
     private let context: any SourceTaskContext
     private let writer: EventWriter
+    private let warnings: TaskWarnings
     private let cancellation = SQLCancellation()
     private let batchSize: Int
     private let idleInterval: Duration
@@ -30,12 +33,17 @@ final class PostgresSourceTask: SourceTask {
     /// The position in the latest offset that the worker has stored.
     private var stored: LSN?
     private var nextHeartbeat = Duration.zero
+    private var nextPublicationCheck = Duration.zero
     private var consecutiveFailures = 0
 
     init(_ settings: PostgresSettings, context: any SourceTaskContext) throws(ConnectError) {
         self.settings = settings
         self.context = context
         writer = EventWriter(settings)
+        warnings = TaskWarnings(context)
+        if !settings.warnings.isEmpty {
+            warnings.set("settingsIgnored", settings.warnings.joined(separator: " "))
+        }
         batchSize = settings[Keys.batchSize]
         idleInterval = settings[Keys.idleInterval]
         heartbeatInterval = settings[Keys.heartbeatInterval]
@@ -48,7 +56,7 @@ final class PostgresSourceTask: SourceTask {
         case .initialOnly: if offset == nil { position.snapshots = [SnapshotRequest(.initial)] }
         case let mode where (mode == .always || position.commit == nil) && !isUnfinished:
             position.snapshots.insert(SnapshotRequest(.initial), at: 0)
-        case .initial, .always, .whenNeeded: break
+        case .initial, .always, .whenNeeded, .exported: break
         }
     }
 
@@ -64,7 +72,7 @@ final class PostgresSourceTask: SourceTask {
             consecutiveFailures += 1
             let limit = settings[Keys.retriesMax]
             guard limit < 0 || consecutiveFailures <= limit else {
-                throw ConnectError(.failed, error.message)
+                throw ConnectError(.failed, error.message, remedy: error.remedy)
             }
             if writer.records.isEmpty { throw error }
             context.log.warn("databaseConnectionLost", ["error": error])
@@ -77,6 +85,7 @@ final class PostgresSourceTask: SourceTask {
         let session = try session ?? connect()
         try session.stream?.keepAlive()
         try sendHeartbeatIfDue(session)
+        try checkPublicationIfDue(session)
         let deadline = context.uptime + Self.pollTimeout
         var (bytes, lingers, wait) = (0, 0, Duration.zero)
         while writer.records.count < batchSize, bytes < Self.batchBytesMax {
@@ -99,12 +108,20 @@ final class PostgresSourceTask: SourceTask {
 
     private func connect() throws -> CaptureSession {
         let session = try CaptureSession(
-            settings, writer: writer, context: context, cancellation: cancellation,
+            settings, output: (writer, warnings), context: context, cancellation: cancellation,
             position: &position)
         context.log.info("captureStarted", ["lsn": position.commit ?? .zero])
         self.session = session
         try confirmStoredPosition()
         return session
+    }
+
+    /// The check repeats, because tables are created, renamed and dropped without any message in the stream.
+    private func checkPublicationIfDue(_ session: CaptureSession) throws {
+        guard context.uptime >= nextPublicationCheck else { return }
+        try PublicationCheck(settings: settings, catalog: session.catalog, warnings: warnings).run()
+        nextPublicationCheck =
+            context.uptime + max(idleInterval * Self.idleIntervalsPerCheck, .seconds(1))
     }
 
     private func sendHeartbeatIfDue(_ session: CaptureSession) throws {

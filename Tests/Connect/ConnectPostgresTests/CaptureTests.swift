@@ -115,7 +115,8 @@ import Testing
     }
 
     @Test func `corrupt pgoutput messages are errors rather than crashes`() throws {
-        let (settings, log) = (try settings(), PluginLog { _, _, _ in })
+        let settings = try settings()
+        let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
         let id: [UInt8] = [0, 0, 0, 1]
         let tuple: [UInt8] = [0, 1] + "t".utf8 + id + "7".utf8
         let messages: [[UInt8]] = [
@@ -127,11 +128,13 @@ import Testing
         var random = PRNG(seed: 2)
         for round in 0..<1_000 {
             let writer = EventWriter(settings)
-            let decoder = ChangeDecoder(settings, writer: writer, log: log, previousCommit: nil) {
+            let decoder = ChangeDecoder(
+                settings, output: (writer, warnings), previousCommit: nil, reselector: nil
+            ) {
                 try CapturedTable(
                     $0, definition: TableDefinition(),
                     types: $0.columns.map { _ in PostgresType(name: "int4") },
-                    mapper: TypeMapper(settings, moneyScale: 2), environment: (settings, log))
+                    mapper: TypeMapper(settings, moneyScale: 2), environment: (settings, warnings))
             }
             var position = CapturePosition()
             do {

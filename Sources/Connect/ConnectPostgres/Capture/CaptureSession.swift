@@ -18,6 +18,8 @@ final class CaptureSession {
     /// before it is visible, but only while its connection is still committing.
     private static let recentTransactionsMax = 8_192
     private static let snapshotRetryDelay = Duration.milliseconds(100)
+    /// The SQLSTATE with which pgoutput reports a missing publication.
+    private static let undefinedObjectState = "42704"
 
     let catalog: PostgresCatalog
     /// Nil with `snapshot.mode=initial_only`.
@@ -28,6 +30,7 @@ final class CaptureSession {
     private let settings: PostgresSettings
     private let writer: EventWriter
     private let context: any TaskContext
+    private let warnings: TaskWarnings
     private let cancellation: SQLCancellation
     private let decoder: ChangeDecoder
     private var message: [UInt8] = []
@@ -41,28 +44,30 @@ final class CaptureSession {
     private var nextSnapshotAttempt = Duration.zero
 
     init(
-        _ settings: PostgresSettings, writer: EventWriter, context: any TaskContext,
+        _ settings: PostgresSettings, output: (writer: EventWriter, warnings: TaskWarnings),
+        context: any TaskContext,
         cancellation: SQLCancellation,
         position: inout CapturePosition
     ) throws {
         self.settings = settings
-        self.writer = writer
+        (writer, warnings) = output
         self.context = context
         self.cancellation = cancellation
-        let catalog = try PostgresCatalog(settings, log: context.log, cancellation: cancellation)
+        let catalog = try PostgresCatalog(
+            settings, warnings: output.warnings, cancellation: cancellation)
         self.catalog = catalog
         decoder = ChangeDecoder(
-            settings, writer: writer, log: context.log,
-            previousCommit: position.commit == .zero ? nil : position.commit
+            settings, output: output,
+            previousCommit: position.commit == .zero ? nil : position.commit,
+            reselector: ColumnReselector(catalog.connection, context: context)
         ) { try catalog.capturedTable($0, definition: catalog.definition(ofTable: $0.id)) }
         guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
 
-        let setup = ReplicationSetup(settings: settings, catalog: catalog, log: context.log)
-        try setup.preparePublication()
-        try setup.warnOfUnpublishedTables()
-        var address = settings.address
-        address.postgresOptions["replication"] = "database"
-        let replication = try PostgresConnection(address, cancellation: cancellation)
+        let setup = ReplicationSetup(settings: settings, catalog: catalog, warnings: warnings)
+        try setup.checkSlotIsUsable()
+        let replication = try setup.connectForReplication(cancellation: cancellation)
+        try setup.preparePublication(
+            isResuming: position.commit != nil && position.snapshots.first?.kind != .initial)
         let exported = try setup.prepareSlot(on: replication, position: &position)
         let start = position.commit ?? .zero
         if let exported, let request = position.snapshots.first {
@@ -93,7 +98,7 @@ final class CaptureSession {
             try context.sleep(for: limit)
             return .idle
         }
-        switch try stream.read(into: &message, waiting: limit) {
+        switch try read(stream, waiting: limit) {
         case nil: return .idle
         case .keepAlive(let sent, let requestsReply):
             if !decoder.isInTransaction { position.commit = max(position.commit ?? .zero, sent) }
@@ -127,6 +132,24 @@ final class CaptureSession {
             TaskProgress(activity: activity, completed: progress.rows, total: total))
     }
 
+    private func read(_ stream: PostgresReplicationStream, waiting limit: Duration) throws
+        -> PostgresReplicationStream.Event?
+    {
+        do {
+            return try stream.read(into: &message, waiting: limit)
+        } catch {
+            guard error.sqlState == Self.undefinedObjectState else { throw error }
+            throw ConnectError(
+                .fatal,
+                "The slot has a change from a time when the publication did not exist, and the server cannot decode "
+                    + "it: \(error)",
+                remedy:
+                    "If publication.name has changed, restore it. Otherwise, run SELECT pg_drop_replication_slot("
+                    + "'\(settings[PostgresKeys.slot])'), and reset the connector's offsets for a new snapshot."
+            )
+        }
+    }
+
     private func began(_ id: UInt32) {
         if reader?.visibility.contains(id) == false { isReaderDue = true }
         if recentTransactions.count == 2 * Self.recentTransactionsMax {
@@ -155,11 +178,14 @@ final class CaptureSession {
     /// Drops a snapshot that a signal has requested wrongly, because no restart could get past it. Rethrows any other
     /// error.
     private func dropSnapshot(after error: any Error, position: inout CapturePosition) throws {
-        guard position.snapshots.first?.kind != .initial, let kind = (error as? SQLError)?.kind,
+        let kind = error is MissingPrivilege ? .permission : (error as? SQLError)?.kind
+        guard position.snapshots.first?.kind != .initial, let kind,
             [.statement, .data, .permission].contains(kind)
         else { throw error }
-        let remedy = "Correct the cause and send the signal again."
-        context.log.error("snapshotFailed", ["error": "\(error)", "remedy": remedy])
+        warnings.set(
+            "snapshotFailed",
+            "A requested snapshot has failed: \(error) Correct the cause, and send the signal again."
+        )
         position.snapshots.removeFirst()
         snapshotTables = nil
         try abandonSnapshot()
@@ -170,7 +196,7 @@ final class CaptureSession {
     {
         let connection =
             try snapshotCatalog
-            ?? PostgresCatalog(settings, log: context.log, cancellation: cancellation)
+            ?? PostgresCatalog(settings, warnings: warnings, cancellation: cancellation)
         snapshotCatalog = connection
         let reader = try SnapshotReader(
             request, tables: tables(of: request), exported: exported, catalog: connection,

@@ -23,7 +23,8 @@ final class ChangeDecoder {
 
     private let settings: PostgresSettings
     private let writer: EventWriter
-    private let log: PluginLog
+    private let warnings: TaskWarnings
+    private let reselector: ColumnReselector?
     private let resolve: (Relation) throws -> CapturedTable
     private let skipped: Set<EventWriter.Operation>
     private let skipsUnchanged: Bool
@@ -36,12 +37,14 @@ final class ChangeDecoder {
 
     /// Creates a decoder. `resolve` completes a relation with the catalog's information.
     init(
-        _ settings: PostgresSettings, writer: EventWriter, log: PluginLog, previousCommit: LSN?,
+        _ settings: PostgresSettings, output: (writer: EventWriter, warnings: TaskWarnings),
+        previousCommit: LSN?,
+        reselector: ColumnReselector?,
         resolve: @escaping (Relation) throws -> CapturedTable
     ) {
         self.settings = settings
-        self.writer = writer
-        self.log = log
+        (writer, warnings) = output
+        self.reselector = reselector
         self.previousCommit = previousCommit
         self.resolve = resolve
         skipped = Set(
@@ -64,13 +67,15 @@ final class ChangeDecoder {
             tables[relation.id] = Table(
                 captured: try settings.captures(relation.name) ? resolve(relation) : nil,
                 isSignalTable: relation.name.description == settings.signalTable)
-            if tables[relation.id]?.captured?.identityContainsKey == false,
-                relation.columns.contains(where: \.isInReplicaIdentity)
-            {
-                let remedy =
-                    "Its delete events and tombstones have a wrong key. Set REPLICA IDENTITY FULL."
-                log.warn("keyNotInReplicaIdentity", ["table": relation.name, "remedy": remedy])
-            }
+            let lacksKey =
+                tables[relation.id]?.captured?.identityContainsKey == false
+                && relation.columns.contains(where: \.isInReplicaIdentity)
+            let warning =
+                "The delete events and tombstones of \(relation.name) have a wrong key, because its replica identity "
+                + "lacks a column of the key. Set REPLICA IDENTITY FULL."
+            warnings.set(
+                "keyNotInReplicaIdentity", about: relation.name.description,
+                lacksKey ? warning : nil)
         case "O":
             let originLSN = try message.lsn()
             transaction?.source.origin = (try message.string(), originLSN)
@@ -150,9 +155,7 @@ final class ChangeDecoder {
             let count = try message.uint32()
             _ = try message.byte()
             for _ in 0..<count {
-                if let table = try table(message.uint32()).captured {
-                    write(.truncate, to: table, rows: (nil, nil))
-                }
+                if let table = try table(message.uint32()).captured { truncate(table) }
             }
         case "M":
             place.messageType = "MESSAGE"
@@ -191,6 +194,10 @@ final class ChangeDecoder {
         guard type != "U" || !skipped.contains(.update) else { return }
         let before = hasOld ? try table.row(old, in: bytes, isOld: true) : nil
         guard type != "D" else { return write(.delete, to: table, rows: (before, nil)) }
+        var bytes = bytes
+        // Outside REPLICA IDENTITY FULL, which has all values, an update has an old row only if it changes the key.
+        let isSuperseded =
+            try type == "U" && !reselect(in: table, bytes: &bytes, changesKey: hasOld)
         let after = try table.row(new, in: bytes)
         guard let before, table.identityContainsKey, !before.key.isIdentical(to: after.key) else {
             if skipsUnchanged, before?.values.isIdentical(to: after.values) == true { return }
@@ -198,22 +205,75 @@ final class ChangeDecoder {
         }
         write(
             .delete, to: table, rows: (before, nil),
-            header: Header("__debezium.newkey", writer.key(of: after, in: table)))
-        write(
-            .create, to: table, rows: (nil, after),
-            header: Header("__debezium.oldkey", writer.key(of: before, in: table)))
+            headers: [Header(ChangeEventHeader.newKey, writer.key(of: after, in: table))])
+        var headers = [Header(ChangeEventHeader.oldKey, writer.key(of: before, in: table))]
+        if isSuperseded {
+            headers.append(
+                Header(ChangeEventHeader.superseded, SchemaAndValue(.boolean, .boolean(true))))
+        }
+        write(.create, to: table, rows: (nil, after), headers: headers)
+    }
+
+    /// Replaces the unchanged TOAST values in `new` that the event needs, and appends their text to `bytes`. Returns
+    /// false if the table no longer has the row.
+    private func reselect(in table: CapturedTable, bytes: inout [UInt8], changesKey: Bool) throws
+        -> Bool
+    {
+        let indexes = table.missingValues(in: new, changesKey: changesKey)
+        guard !indexes.isEmpty, let reselector, let transactionID = transaction?.id else {
+            return true
+        }
+        let columns = table.relation.columns
+        let identity = zip(columns, new.cells).compactMap {
+            column, cell -> (column: String, value: String)? in
+            guard column.isInReplicaIdentity, case .text(let range) = cell else { return nil }
+            return (column.name, bytes[range].string)
+        }
+        switch try reselector.read(
+            indexes.map { columns[$0].name }, ofTable: table.relation.id, identity: identity,
+            after: transactionID)
+        {
+        case .rowDeleted: return false
+        case .values(let values):
+            for (index, value) in zip(indexes, values) {
+                let start = bytes.count
+                bytes += (value.text ?? "").utf8
+                new.cells[index] = value == .null ? .null : .text(start..<bytes.count)
+            }
+        case .unavailable(let cause):
+            let message =
+                "The unchanged TOAST values of an update of \(table.name) cannot be read. \(cause)"
+            guard settings.reselection?.isRequired != true else {
+                throw ConnectError(
+                    .failed, message, remedy: "To continue, set reselect.error.handling.mode=warn.")
+            }
+            warnings.set(
+                "valuesNotReselected", about: table.name.description,
+                "\(message) The event lacks them. REPLICA IDENTITY FULL avoids this.")
+        }
+        return true
+    }
+
+    private func truncate(_ table: CapturedTable) {
+        write(.truncate, to: table, rows: (nil, nil))
+        guard settings.config.properties[PostgresKeys.skippedOperations.name] == nil else { return }
+        warnings.set(
+            "truncateSkipped", about: table.name.description,
+            "The table \(table.name) was truncated, and by default its topic has no event for that. Set "
+                + "skipped.operations=none to capture such events, or skipped.operations=t to accept this."
+        )
     }
 
     private func write(
         _ operation: EventWriter.Operation, to table: CapturedTable,
-        rows: (before: CapturedTable.Row?, after: CapturedTable.Row?), header: Header? = nil
+        rows: (before: CapturedTable.Row?, after: CapturedTable.Row?), headers: [Header] = []
     ) {
         guard !skipped.contains(operation), let source = transaction?.source else { return }
         let order =
             describesTransactions ? transactionBlock(counting: table.name.description) : .null
         writer.write(
             operation, to: table, rows: rows,
-            blocks: (writer.block(source, table: table.name), order), header: header)
+            blocks: (writer.block(source, table: table.name), order), extraHeaders: headers)
     }
 
     /// Counts an event, and returns its `transaction` field.
@@ -252,9 +312,12 @@ final class ChangeDecoder {
                 throw InvalidValue("The signal table must have the columns id, type and data.")
             }
             try position.snapshots.apply(signal: texts[1], data: texts[2], settings: settings)
-            log.info("signalReceived", ["id": texts[0], "type": texts[1], "data": texts[2]])
+            warnings.log.info(
+                "signalReceived", ["id": texts[0], "type": texts[1], "data": texts[2]])
         } catch {
-            log.error("signalRejected", ["id": texts.first ?? "", "reason": error.reason])
+            warnings.set(
+                "signalRejected",
+                "The signal \(texts.first?.prefix(100) ?? "") was rejected. \(error.reason)")
         }
     }
 }

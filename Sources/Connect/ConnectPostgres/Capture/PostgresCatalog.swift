@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 internal import SQLClient
 
 /// The queries of PostgreSQL's system catalogs, on a connection of their own.
@@ -13,6 +14,8 @@ final class PostgresCatalog {
         /// False if publishing the table makes its UPDATE and DELETE statements fail.
         var hasReplicaIdentity: Bool
         var estimatedRows: Int64
+        /// The top of the table's partition tree, or else the table itself.
+        var rootID: UInt32
     }
 
     /// The first OID that does not belong to a built-in object.
@@ -23,13 +26,14 @@ final class PostgresCatalog {
 
     let connection: PostgresConnection
     private let settings: PostgresSettings
-    private let log: PluginLog
+    private let warnings: TaskWarnings
     private let mapper: TypeMapper
     private var builtInTypes: [UInt32: PostgresType] = [:]
 
-    init(_ settings: PostgresSettings, log: PluginLog, cancellation: SQLCancellation) throws {
+    init(_ settings: PostgresSettings, warnings: TaskWarnings, cancellation: SQLCancellation) throws
+    {
         self.settings = settings
-        self.log = log
+        self.warnings = warnings
         connection = try PostgresConnection(settings.address, cancellation: cancellation)
         // A snapshot holds one transaction for as long as it runs. Row security would silently omit rows.
         try connection.executeScript(
@@ -45,17 +49,18 @@ final class PostgresCatalog {
             SELECT c.oid, n.nspname, c.relname, c.relkind = 'p', c.relispartition, c.relpersistence = 'u',
                 c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND
                     CASE c.relreplident WHEN 'd' THEN i.indisprimary ELSE i.indisreplident END),
-                greatest(c.reltuples, 0)::bigint
+                greatest(c.reltuples, 0)::bigint, coalesce(pg_partition_root(c.oid)::oid, c.oid)
             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
             WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't'
                 AND n.nspname NOT IN ('pg_catalog', 'information_schema')
             """
-        return try connection.rows(query, count: 8).map { row in
+        return try connection.rows(query, count: 9).map { row in
             Table(
                 id: row[0].objectID,
                 name: TableName(schema: row[1].text ?? "", table: row[2].text ?? ""),
                 isPartitioned: row[3].isTrue, isPartition: row[4].isTrue, isUnlogged: row[5].isTrue,
-                hasReplicaIdentity: row[6].isTrue, estimatedRows: min(row[7].integer ?? 0, 1 << 40))
+                hasReplicaIdentity: row[6].isTrue, estimatedRows: min(row[7].integer ?? 0, 1 << 40),
+                rootID: row[8].objectID)
         }.sorted { $0.name < $1.name }
     }
 
@@ -90,7 +95,7 @@ final class PostgresCatalog {
         try CapturedTable(
             relation, definition: definition, types: relation.columns.map { try type($0.typeID) },
             mapper: mapper,
-            environment: (settings, log))
+            environment: (settings, warnings))
     }
 
     /// Locks a table against DDL until the transaction ends. Returns false if the table has been dropped, renamed or
@@ -109,11 +114,22 @@ final class PostgresCatalog {
             """
         do {
             // LOCK TABLE would need a privilege for the whole table, rather than for the captured columns.
-            try connection.executeScript("SELECT FROM \(table.relationSQL) LIMIT 0")
+            try reading(table) {
+                try connection.executeScript("SELECT FROM \(table.relationSQL) LIMIT 0")
+            }
             let rows = try connection.rows(query, count: 2)
             return !rows.isEmpty && rows.allSatisfy { $0[0].isTrue }
         } catch let error as SQLError where Self.undefinedObjectStates.contains(error.sqlState) {
             return false
+        }
+    }
+
+    /// Runs a statement that reads a table, and names the privileges that it needs if the server denies it.
+    func reading(_ table: Table, _ statement: () throws -> Void) throws {
+        try settings.address.explainingPermissionErrors(in: statement) { user in
+            "Run GRANT USAGE ON SCHEMA \(SQLProduct.postgres.quoted(table.name.schema)) TO \(user); "
+                + "GRANT SELECT ON \(table.name.sql) TO \(user). A table with row-level security also needs "
+                + "ALTER ROLE \(user) BYPASSRLS."
         }
     }
 
@@ -176,6 +192,15 @@ extension PostgresConnection {
     func row(_ query: SQLStatement, count: Int) throws -> [SQLValue] {
         guard let row = try rows(query, count: count).first else { throw Self.unexpectedResult }
         return row
+    }
+
+    /// Returns the transactions whose changes the connection sees.
+    func visibility() throws -> SnapshotVisibility {
+        let text = try row("SELECT txid_current_snapshot()", count: 1)[0].text
+        guard let visibility = text.flatMap(SnapshotVisibility.init) else {
+            throw Self.unexpectedResult
+        }
+        return visibility
     }
 
     static let unexpectedResult = ConnectError(

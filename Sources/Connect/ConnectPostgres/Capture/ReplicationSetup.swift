@@ -8,13 +8,55 @@ struct ReplicationSetup {
 
     let settings: PostgresSettings
     let catalog: PostgresCatalog
-    let log: PluginLog
+    let warnings: TaskWarnings
 
     private var slot: String { settings[Keys.slot] }
+    private var log: PluginLog { warnings.log }
+
+    /// Throws if the slot exists and this task cannot use it. This precedes any change to the publication, which may
+    /// belong to the connector that has the slot.
+    func checkSlotIsUsable() throws {
+        let query: SQLStatement = """
+            SELECT plugin, database = current_database(), active_pid FROM pg_replication_slots WHERE slot_name = \(slot)
+            """
+        guard let row = try catalog.connection.rows(query, count: 3).first else { return }
+        guard row[1].isTrue else {
+            throw ConnectError(
+                .fatal, "The replication slot \(slot) belongs to another database or to a standby.",
+                remedy: "Set slot.name to a name that no other slot of the server has.")
+        }
+        guard row[0].text == "pgoutput" else {
+            throw ConnectError(
+                .fatal,
+                "The replication slot \(slot) uses \(row[0].text ?? ""), and only pgoutput is supported.",
+                remedy:
+                    "To keep its position, create the publication, let Debezium pass that point and stop it. "
+                    + "Then run SELECT pg_copy_logical_replication_slot('\(slot)', 'NEW', false, 'pgoutput'), "
+                    + "set slot.name=NEW, and drop the old slot.")
+        }
+        guard let process = row[2].text else { return }
+        throw ConnectError(
+            .retriable, "The replication slot \(slot) is in use by the server process \(process).",
+            remedy:
+                "Stop the other connector or worker that uses it, or give each connector its own slot.name."
+        )
+    }
+
+    func connectForReplication(cancellation: SQLCancellation) throws -> PostgresConnection {
+        var address = settings.address
+        address.postgresOptions["replication"] = "database"
+        return try address.explainingPermissionErrors {
+            try PostgresConnection(address, cancellation: cancellation)
+        } remedy: {
+            "Run ALTER ROLE \($0) REPLICATION, or on Amazon RDS, GRANT rds_replication TO \($0)."
+        }
+    }
 
     /// Creates or updates the publication. This precedes the slot's creation, because pgoutput looks the publication
     /// up as of each change.
-    func preparePublication() throws {
+    ///
+    /// - Parameter isResuming: true if the connector has an offset, so that no initial snapshot follows.
+    func preparePublication(isResuming: Bool) throws {
         let (name, mode) = (settings[Keys.publication], settings[Keys.publicationMode])
         let tables = try catalog.tables().filter { !$0.isUnlogged }
         let captured = try tables.filter {
@@ -33,11 +75,14 @@ struct ReplicationSetup {
         let quoted = SQLProduct.postgres.quoted(name)
         guard mode != .filtered || !captured.isEmpty else {
             throw ConnectError(
-                .failed, "No table matches the filters.", remedy: "Check table.include.list.")
+                .failed, "No table matches the filters.",
+                remedy:
+                    "Check schema.include.list and table.include.list, whose patterns must match schema.table."
+            )
         }
         if let existing {
             if mode == .filtered, !existing[0].isTrue {
-                try update(publication: name, to: captured)
+                try update(publication: name, to: captured, isResuming: isResuming)
             }
             return
         }
@@ -50,16 +95,27 @@ struct ReplicationSetup {
             mode == .allTables ? " FOR ALL TABLES" : mode == .filtered ? " FOR TABLE \(list)" : ""
         let options =
             settings[Keys.publishesViaRoot] ? " WITH (publish_via_partition_root = true)" : ""
-        try catalog.connection.executeScript("CREATE PUBLICATION \(quoted)\(members)\(options)")
-        let ids = Set(captured.map(\.id))
-        for table in try catalog.tables()
-        where !table.hasReplicaIdentity && !table.isUnlogged && !table.isPartitioned {
-            guard mode == .allTables || (mode == .filtered && ids.contains(table.id)) else {
-                continue
-            }
-            let remedy =
-                "Its UPDATE and DELETE statements now fail. Add a primary key or set REPLICA IDENTITY FULL."
-            log.warn("publishedTableHasNoReplicaIdentity", ["table": table.name, "remedy": remedy])
+        let statement = "CREATE PUBLICATION \(quoted)\(members)\(options)"
+        try settings.address.explainingPermissionErrors {
+            try catalog.connection.executeScript(statement)
+        } remedy: { user in
+            let database = SQLProduct.postgres.quoted(settings[Keys.database])
+            let needs =
+                mode == .allTables
+                ? "publication.autocreate.mode=all_tables needs a superuser."
+                : "The user must own the tables, and needs GRANT CREATE ON DATABASE \(database) TO \(user)."
+            return
+                "\(needs) Alternatively, set publication.autocreate.mode=disabled and have an administrator "
+                + "run \(statement)."
+        }
+    }
+
+    /// Runs DDL that only the owner of the objects may run.
+    private func runAsOwner(_ statement: String, of objects: String, alternative: String) throws {
+        try settings.address.explainingPermissionErrors {
+            try catalog.connection.executeScript(statement)
+        } remedy: {
+            "Make \($0) the owner of \(objects). Alternatively, \(alternative) and have the owner run \(statement)."
         }
     }
 
@@ -69,7 +125,9 @@ struct ReplicationSetup {
 
     /// Makes a publication contain `tables`. If the database has another pgoutput slot, no table is removed: its
     /// connector may use the same publication, and would miss changes without any error.
-    private func update(publication: String, to tables: [PostgresCatalog.Table]) throws {
+    private func update(publication: String, to tables: [PostgresCatalog.Table], isResuming: Bool)
+        throws
+    {
         let current = try published(in: publication)
         guard current != Set(tables.map(\.id)) else { return }
         let otherSlots: SQLStatement = """
@@ -80,34 +138,18 @@ struct ReplicationSetup {
         let members = mayBeShared ? tables.filter { !current.contains($0.id) } : tables
         guard !members.isEmpty else { return }
         let quoted = SQLProduct.postgres.quoted(publication)
-        try catalog.connection.executeScript(
-            "ALTER PUBLICATION \(quoted) \(mayBeShared ? "ADD" : "SET") TABLE \(Self.list(members))"
+        try runAsOwner(
+            "ALTER PUBLICATION \(quoted) \(mayBeShared ? "ADD" : "SET") TABLE \(Self.list(members))",
+            of: "the publication and its tables",
+            alternative: "set publication.autocreate.mode=disabled")
+        let added = members.filter { !current.contains($0.id) && !$0.isPartition }.map(
+            \.name.description)
+        guard isResuming, !added.isEmpty else { return }
+        warnings.set(
+            "tablesAddedToPublication",
+            "The connector has added these tables to the publication, and has not captured their earlier rows: "
+                + "\(PublicationCheck.list(added)). Request a snapshot of them through signal.data.collection."
         )
-    }
-
-    /// Logs the tables that match the filters, but whose changes the stream will not contain.
-    func warnOfUnpublishedTables() throws {
-        let published = try catalog.publishedTables(settings[Keys.publication])
-        let captured = try catalog.tables().filter { try settings.captures($0.name) }
-        let streamed = captured.filter { published.contains($0.name) }
-        // The changes of a partitioned table have either its own name or those of its partitions.
-        let (hasRoots, hasPartitions) = (
-            streamed.contains(where: \.isPartitioned), streamed.contains(where: \.isPartition)
-        )
-        let missing = captured.filter {
-            !published.contains($0.name) && !($0.isPartition && hasRoots)
-                && !($0.isPartitioned && hasPartitions)
-        }
-        if captured.isEmpty {
-            log.warn(
-                "noTableCaptured", ["remedy": "Check schema.include.list and table.include.list."])
-        }
-        guard !missing.isEmpty else { return }
-        let names = missing.prefix(20).map(\.name.description).joined(separator: ",")
-        let remedy =
-            "Their changes are not captured. Add them to the publication. For a partitioned table, include its "
-            + "partitions in the filters, or set publish_via_partition_root on the publication."
-        log.warn("tablesNotPublished", ["count": missing.count, "tables": names, "remedy": remedy])
     }
 
     private func published(in publication: String) throws -> Set<UInt32> {
@@ -127,8 +169,9 @@ struct ReplicationSetup {
             FROM pg_class c WHERE oid = \(Int64(table.id))
             """
         guard try catalog.connection.row(query, count: 1)[0].text != identity else { return }
-        try catalog.connection.executeScript(
-            "ALTER TABLE \(table.name.sql) REPLICA IDENTITY \(identity)")
+        try runAsOwner(
+            "ALTER TABLE \(table.name.sql) REPLICA IDENTITY \(identity)", of: "the table",
+            alternative: "remove replica.identity.autoset.values")
     }
 
     /// Makes the slot and `position` agree, and creates the slot if necessary.
@@ -139,22 +182,16 @@ struct ReplicationSetup {
         -> String?
     {
         let query: SQLStatement = """
-            SELECT confirmed_flush_lsn, plugin, database, to_jsonb(s) ->> 'wal_status' = 'lost'
+            SELECT confirmed_flush_lsn, to_jsonb(s) ->> 'wal_status' = 'lost'
             FROM pg_replication_slots s WHERE slot_name = \(slot)
             """
-        guard let row = try catalog.connection.rows(query, count: 4).first else {
+        guard let row = try catalog.connection.rows(query, count: 2).first else {
             if position.commit != nil {
                 try handleGap("The replication slot \(slot) does not exist", &position)
             }
             return try createSlot(on: replication, position: &position)
         }
-        guard row[1].text == "pgoutput", row[2].text == settings[Keys.database] else {
-            throw ConnectError(
-                .fatal,
-                "The replication slot \(slot) belongs to another database or does not use pgoutput.",
-                remedy: "Set slot.name to a name that no other slot of the server has.")
-        }
-        if row[3].isTrue {
+        if row[1].isTrue {
             try handleGap(
                 "The server has removed the WAL of the replication slot \(slot)", &position)
             try catalog.connection.execute("SELECT pg_drop_replication_slot(\(slot))")
@@ -200,7 +237,11 @@ struct ReplicationSetup {
                     "For a new snapshot, reset the connector's offsets or set snapshot.mode=when_needed."
             )
         }
-        log.warn("changesMayBeMissing", ["cause": cause])
+        warnings.set(
+            "changesMayBeMissing",
+            "\(cause), so the connector has started again. Its topics lack the events of that period, and a "
+                + "snapshot has no events for deleted rows. Check the consumers that keep a copy of the tables."
+        )
         position = CapturePosition()
         if takesSnapshot, mode != .noData, mode != .never {
             position.snapshots = [SnapshotRequest(.initial)]

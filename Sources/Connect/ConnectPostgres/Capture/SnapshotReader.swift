@@ -81,11 +81,7 @@ final class SnapshotReader {
             exported.map { "; SET TRANSACTION SNAPSHOT \(SQLProduct.postgres.literal($0.name))" }
             ?? ""
         try connection.executeScript("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" + adoption)
-        guard
-            let visibility = try connection.row("SELECT txid_current_snapshot()", count: 1)[0].text
-                .flatMap(SnapshotVisibility.init)
-        else { throw PostgresConnection.unexpectedResult }
-        self.visibility = visibility
+        visibility = try connection.visibility()
         watermark = try exported?.lsn ?? catalog.walPosition()
         source = EventSource(
             time: writer.now &* 1_000, transactionID: visibility.next, lsn: watermark)
@@ -204,11 +200,10 @@ final class SnapshotReader {
                 $0.table == table.name && $0.keyColumns == scan.keyColumns ? $0.key : nil
             } ?? []
         // The extended protocol allows only one statement, so a filter cannot end the read-only transaction.
-        _ = try catalog.connection.start(
-            SQLStatement(
-                sql: query.copy(
-                    columns: names, order: isOrdered ? order : [], from: start,
-                    limit: scan.limit.map { $0 + 1 })))
+        let copy = query.copy(
+            columns: names, order: isOrdered ? order : [], from: start,
+            limit: scan.limit.map { $0 + 1 })
+        try catalog.reading(table) { _ = try catalog.connection.start(SQLStatement(sql: copy)) }
         self.scan = scan
         remaining.removeFirst()
         return .row(bytes: 0)

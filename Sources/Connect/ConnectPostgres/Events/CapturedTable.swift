@@ -9,7 +9,7 @@ final class CapturedTable {
         var values: [Value]
     }
 
-    let name: TableName
+    let relation: Relation
     let topic: String
     private(set) var keySchema: Schema?
     private(set) var rowSchema = Schema.string
@@ -17,11 +17,15 @@ final class CapturedTable {
     /// True if the old row of a change contains the key.
     let identityContainsKey: Bool
 
+    var name: TableName { relation.name }
+
     private var keyColumns: [CapturedColumn] = []
     private var valueColumns: [CapturedColumn] = []
     private let cellCount: Int
     private let settings: PostgresSettings
-    private let log: PluginLog
+    private let warnings: TaskWarnings
+    /// The positions in tuples of the columns for which a placeholder must not replace an unchanged value.
+    private var reselectedIndexes: Set<Int> = []
     /// The columns for which an unrepresentable value has been logged.
     private var reportedColumns: Set<Int> = []
 
@@ -29,10 +33,11 @@ final class CapturedTable {
     init(
         _ relation: Relation, definition: TableDefinition, types: [PostgresType],
         mapper: TypeMapper,
-        environment: (settings: PostgresSettings, log: PluginLog)
+        environment: (settings: PostgresSettings, warnings: TaskWarnings)
     ) throws {
-        (settings, log) = environment
-        name = relation.name
+        (settings, warnings) = environment
+        self.relation = relation
+        let name = relation.name
         cellCount = relation.columns.count
         let parts = [settings[PostgresKeys.topicPrefix], name.schema, name.table]
         let units = parts.joined(separator: settings[PostgresKeys.topicDelimiter]).utf16
@@ -47,12 +52,10 @@ final class CapturedTable {
             let isIncluded = try settings.columns.accepts("\(name).\(column.name)")
             guard isIncluded || key.contains(column.name) else { continue }
             guard let mapping = mapper.map(types[index], modifier: column.typeModifier) else {
-                log.warn(
-                    "columnOmitted",
-                    [
-                        "column": "\(name).\(column.name)", "type": types[index].name,
-                        "remedy": "Set include.unknown.datatypes=true to capture its text.",
-                    ])
+                warnings.set(
+                    "columnOmitted", about: "\(name).\(column.name)",
+                    "Events omit the column \(name).\(column.name), because its type \(types[index].name) has no "
+                        + "schema. Set include.unknown.datatypes=true, or exclude the column.")
                 continue
             }
             let known =
@@ -67,6 +70,28 @@ final class CapturedTable {
         }
         keyColumns = key.compactMap { name in keyColumns.first { $0.name == name } }
         try buildSchemas()
+        if let generated = definition.key.first(where: { definition[$0] == nil }),
+            key.allSatisfy(definition.key.contains)
+        {
+            warnings.set(
+                "generatedKeyColumn", about: name.description,
+                "The keys of \(name) may not be unique, because PostgreSQL does not publish the generated column "
+                    + "\(generated). Name other columns in message.key.columns, and set REPLICA IDENTITY FULL."
+            )
+        }
+    }
+
+    /// Returns the positions of the unchanged TOAST values that the event of an update needs.
+    ///
+    /// - Parameter changesKey: true if the update becomes a delete and a create event.
+    func missingValues(in tuple: Tuple, changesKey: Bool) -> [Int] {
+        guard changesKey || !reselectedIndexes.isEmpty, tuple.cells.count == cellCount else {
+            return []
+        }
+        return valueColumns.map(\.index).filter {
+            guard case .unchanged = tuple.cells[$0] else { return false }
+            return changesKey || reselectedIndexes.contains($0)
+        }
     }
 
     /// Converts a tuple whose cells refer to `bytes`. An old row has nulls outside the replica identity.
@@ -117,9 +142,9 @@ final class CapturedTable {
         case .skip: return
         case .warn:
             guard reportedColumns.insert(column.index).inserted else { return }
-            log.warn(
-                "valueReplacedByNull",
-                ["column": "\(name).\(column.name)", "cause": cause, "remedy": remedy])
+            warnings.set(
+                "valueReplacedByNull", about: "\(name).\(column.name)",
+                "\(cause) in \(name).\(column.name), so the event has null. \(remedy)")
         }
     }
 
@@ -178,6 +203,13 @@ final class CapturedTable {
             || settings[PostgresKeys.typesWithType].matches("\(name).\(type.name)")
         {
             captured.describe(type, modifier: column.typeModifier)
+        }
+        // Truncation would make the placeholder look like an ordinary value.
+        let isTruncated = if case .truncate = captured.redaction { true } else { false }
+        if try captured.placeholder == nil || isTruncated
+            || settings.reselection?.columns.accepts("\(name):\(column.name)") == true
+        {
+            reselectedIndexes.insert(captured.index)
         }
         return captured
     }

@@ -89,11 +89,11 @@ final class EventWriter {
     /// Writes a change event, and after a delete a tombstone.
     ///
     /// - Parameter blocks: the event's fields `source` and `transaction`.
-    /// - Parameter header: a header in addition to those of every event.
+    /// - Parameter extraHeaders: the headers in addition to those of every event.
     func write(
         _ operation: Operation, to table: CapturedTable,
         rows: (before: CapturedTable.Row?, after: CapturedTable.Row?),
-        blocks: (source: Value, transaction: Value), header: Header? = nil
+        blocks: (source: Value, transaction: Value), extraHeaders: [Header] = []
     ) {
         let values: [Value] = [
             rows.before.map { .struct(Struct(table.rowSchema, values: $0.values)) } ?? .null,
@@ -105,7 +105,7 @@ final class EventWriter {
         var record = ConnectRecord(
             topic: table.topic, key: key(of: rows.after ?? rows.before, in: table),
             value: SchemaAndValue(Struct(table.envelopeSchema, values: values)),
-            headers: header.map { [$0] + headers } ?? headers)
+            headers: extraHeaders.isEmpty ? headers : extraHeaders + headers)
         append(record)
         guard operation == .delete, writesTombstones else { return }
         record.value = .null
@@ -153,9 +153,11 @@ final class EventWriter {
     }
 
     func writeHeartbeat() {
+        let name = settings[PostgresKeys.heartbeatTopic]
+        let derived =
+            settings[PostgresKeys.heartbeatPrefix] + settings[PostgresKeys.topicDelimiter] + prefix
         append(
-            topic: settings[PostgresKeys.heartbeatPrefix] + settings[PostgresKeys.topicDelimiter]
-                + prefix,
+            topic: name.isEmpty ? derived : name,
             key: Struct(EventSchemas.heartbeatKey, values: [.string(prefix)]),
             value: Struct(EventSchemas.heartbeatValue, values: [.int64(now)]))
     }

@@ -11,6 +11,8 @@ enum SnapshotMode: String, CaseIterable {
     case initialOnly = "initial_only"
     case noData = "no_data"
     case whenNeeded = "when_needed"
+    /// A mode of Debezium 1.x that is the same as `initial`.
+    case exported
 }
 
 enum MismatchStrategy: String, CaseIterable {

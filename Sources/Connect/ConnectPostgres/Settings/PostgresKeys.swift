@@ -33,16 +33,20 @@ enum PostgresKeys {
         "The limit for a query of the catalog. 0 means one day.")
 
     static let topicPrefix = ConfigKey.string(
-        "topic.prefix", "The prefix of all topics, and the key of the offsets."
+        "topic.prefix", default: "",
+        "The prefix of all topics, and the key of the offsets. Without it, database.server.name is required."
     )
     .require("The value may contain only letters, digits, dots, hyphens and underscores.") {
-        !$0.isEmpty && $0.utf8.allSatisfy(\.isValidInTopic)
+        $0.utf8.allSatisfy(\.isValidInTopic)
     }
     static let topicDelimiter = ConfigKey.string(
         "topic.delimiter", default: ".", "The separator between prefix, schema and table.")
     static let heartbeatPrefix = ConfigKey.string(
         "topic.heartbeat.prefix", default: "__debezium-heartbeat",
         "The prefix of the heartbeat topic.")
+    static let heartbeatTopic = ConfigKey.string(
+        "topic.heartbeat.name", default: "",
+        "The whole name of the heartbeat topic, instead of a prefix.")
     static let transactionTopic = ConfigKey.string(
         "topic.transaction", default: "transaction",
         "The suffix of the topic for transaction metadata.")
@@ -50,7 +54,8 @@ enum PostgresKeys {
     static let plugin = ConfigKey.string(
         "plugin.name", default: "pgoutput", "The logical decoding plug-in."
     )
-    .require("Only pgoutput is supported.") { $0.lowercased() == "pgoutput" }
+    .require("Only pgoutput is supported. docs/connectors/postgres.md shows how to convert a slot.")
+    { $0.lowercased() == "pgoutput" }
     static let slot = ConfigKey.string("slot.name", default: "debezium", "The replication slot.")
         .require("The value must have 1 to 63 lowercase letters, digits and underscores.") { name in
             (1...63).contains(name.count)
@@ -192,7 +197,7 @@ enum PostgresKeys {
         host, port, user, password, database, tlsMode, trustedCertificates, clientCertificate,
         clientKey,
         clientKeyPassword, initialStatements, queryTimeout, topicPrefix, topicDelimiter,
-        heartbeatPrefix,
+        heartbeatPrefix, heartbeatTopic,
         transactionTopic, plugin, slot, dropsSlot, isFailoverSlot, streamParameters, publication,
         publicationMode,
         publishesViaRoot, replicaIdentities, mismatchStrategy, flushMode, flushesLSN, idleInterval,

@@ -25,15 +25,31 @@ final class PostgresSettings {
     }
 
     /// The settings of Debezium that change events or protect data, and that this connector cannot honour.
-    private static let unsupported = [
-        "column.mask.hash.", "converters", "post.processors", "database.sslfactory",
-        "sourceinfo.struct.maker",
-        "transaction.metadata.factory", "topic.naming.strategy",
+    private static let unsupported: KeyValuePairs<String, [String]> = [
+        "column.mask.hash.*": [], "converters": [], "driver.ssl*": [],
+        "database.sslfactory": ["org.postgresql.ssl.NonValidatingFactory"],
+        "snapshot.query.mode": ["select_all"], "source.struct.version": ["v2"],
+        "transaction.topic": ["${database.server.name}.transaction"],
+        "sourceinfo.struct.maker": [
+            "io.debezium.connector.postgresql.PostgresSourceInfoStructMaker"
+        ],
+        "topic.naming.strategy": ["io.debezium.schema.SchemaTopicNamingStrategy"],
+        "transaction.metadata.factory": [
+            "io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory"
+        ],
     ]
-    private static let defaultClasses = [
-        "io.debezium.schema.SchemaTopicNamingStrategy",
-        "io.debezium.connector.postgresql.PostgresSourceInfoStructMaker",
-        "io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory",
+    /// The settings of absent features that do not affect the captured rows, with the value that leaves them off.
+    private static let ignored: KeyValuePairs<String, (off: String, effect: String)> = [
+        "signal.enabled.channels": (
+            "source", "The connector reads signals only from signal.data.collection."
+        ),
+        "notification.enabled.channels": (
+            "", "The task's status shows the progress of snapshots instead."
+        ),
+        "event.processing.failure.handling.mode": ("fail", "The connector never skips an event."),
+        "include.schema.comments": ("false", "Schemas have no column comments."),
+        "xmin.fetch.interval.ms": ("0", "The field source.xmin is always null."),
+        "openlineage.integration.enabled": ("false", "The connector emits no OpenLineage events."),
     ]
 
     let config: Config
@@ -45,11 +61,25 @@ final class PostgresSettings {
     private(set) var keyColumns: [(tables: NamePatterns, columns: NamePatterns)] = []
     private(set) var redactions: [(columns: NamePatterns, redaction: Redaction)] = []
     private(set) var replicaIdentities: [(tables: NamePatterns, identity: String)] = []
+    private(set) var reselection: ReselectSettings?
+    /// A warning for each setting that has no effect.
+    let warnings: [String]
     /// The invalid settings. A task does not start unless this is empty.
     private(set) var problems: [ConfigProblem] = []
 
-    init(_ config: Config) {
+    init(_ original: Config) {
+        var config = original
+        let translated = Debezium1Settings.translate(original.properties)
+        do { config = try Keys.definition.parse(translated) } catch {
+            problems = Keys.definition.validate(translated)
+        }
         self.config = config
+        warnings =
+            Debezium1Settings.warnings(for: original.properties)
+            + Self.ignored.compactMap { name, rule in
+                let value = original.properties[name]?.trimmedAsInJava.lowercased() ?? rule.off
+                return value == rule.off ? nil : "The setting \(name) is ignored. \(rule.effect)"
+            }
         schemas = NameFilter(
             include: config[Keys.schemasIncluded], exclude: config[Keys.schemasExcluded])
         tables = NameFilter(
@@ -59,6 +89,11 @@ final class PostgresSettings {
         messagePrefixes = NameFilter(
             include: config[Keys.prefixesIncluded], exclude: config[Keys.prefixesExcluded])
         signalTable = config[Keys.signalTable]
+        problems += config.problems(unsupported: Self.unsupported)
+        if problems.isEmpty, config[Keys.topicPrefix].isEmpty {
+            problems.append(
+                ConfigProblem(Keys.topicPrefix.name, "The setting topic.prefix is required."))
+        }
         // Masks sort before truncations, and take precedence.
         for (name, value) in config.properties.sorted(by: { $0.key < $1.key }) where !value.isEmpty
         {
@@ -98,11 +133,9 @@ final class PostgresSettings {
 
     private func parse(_ name: String, _ value: String) throws(InvalidValue) {
         let words = name.split(separator: ".")
-        if Self.unsupported.contains(where: { $0.hasSuffix(".") ? name.hasPrefix($0) : name == $0 })
-        {
-            guard Self.defaultClasses.contains(value) else {
-                throw InvalidValue("This connector does not support it. Remove it.")
-            }
+        if name == ReselectSettings.name {
+            reselection = try ReselectSettings(
+                alias: value.trimmedAsInJava, properties: config.properties)
         } else if name.hasPrefix("column.mask.with.") || name.hasPrefix("column.truncate.to.") {
             guard words.count == 5, words[4] == "chars", let length = Int(words[3]),
                 (0...1 << 20).contains(length)

@@ -53,6 +53,9 @@ final class EventRouter: Transformation {
         static let missing = ConfigKey<MissingBehavior>.choice(
             "table.field.additional.missing", default: .error,
             "The reaction to a further column that does not exist.")
+        static let failsOnMissing = ConfigKey.boolean(
+            "table.fields.additional.error.on.missing", default: true,
+            "False means table.field.additional.missing=ignore.")
         static let updates = ConfigKey<UpdateBehavior>.choice(
             "table.op.invalid.behavior", default: .warn,
             "With fatal, an update is an error. Otherwise it is dropped.")
@@ -84,7 +87,7 @@ final class EventRouter: Transformation {
             summary: "Routes the rows of an outbox table to topics.",
             config: [
                 Keys.id, Keys.key, Keys.payload, Keys.timestamp, Keys.version, Keys.placements,
-                Keys.missing, Keys.updates,
+                Keys.missing, Keys.failsOnMissing, Keys.updates,
                 Keys.expandsJSON, Keys.nulls, Keys.route, Keys.pattern, Keys.replacement,
                 Keys.writesTombstones,
             ]),
@@ -110,7 +113,7 @@ final class EventRouter: Transformation {
             config[Keys.version]
         )
         placements = config[Keys.placements]
-        ignoresMissing = config[Keys.missing] == .ignore
+        ignoresMissing = config[Keys.missing] == .ignore || !config[Keys.failsOnMissing]
         failsOnUpdate = config[Keys.updates] == .fatal
         writesTombstones = config[Keys.writesTombstones]
         expansion =

@@ -1,0 +1,183 @@
+internal import ConnectAPI
+internal import Patterns
+
+/// Debezium's transform that routes the events of several tables, such as partitions or shards, to one topic.
+final class LogicalTableRouter: Transformation {
+    private struct Rule {
+        let pattern: CapturingPattern
+        let replacement: Replacement
+
+        init(_ pattern: CapturingPattern, _ replacement: String) {
+            self.pattern = pattern
+            self.replacement = Replacement(replacement, for: pattern)
+        }
+
+        /// Returns nil if the pattern does not match the whole topic.
+        func apply(to topic: String) throws(ConnectError) -> String? {
+            do {
+                guard try pattern.matches(topic) else { return nil }
+                return try pattern.replacing(in: topic, with: replacement, all: false)
+            } catch {
+                throw ConnectError(
+                    .data, "The routing pattern cannot be applied to the topic \(topic): \(error)")
+            }
+        }
+    }
+
+    /// The destination of one original topic, and the schemas that have been renamed for it.
+    private final class Route {
+        let topic: String
+        /// The value of the field that distinguishes the keys of different tables.
+        let origin: String
+        var keys = SchemaCache<Schema>(capacity: 16)
+        var envelopes = SchemaCache<Schema>(capacity: 16)
+
+        init(topic: String, origin: String) {
+            self.topic = topic
+            self.origin = origin
+        }
+    }
+
+    private static let routesMax = 10_000
+
+    private static let topicPattern = pattern("topic.regex", "The pattern of the topics to route.")
+    private static let topicReplacement = ConfigKey.string(
+        "topic.replacement", "The new topic, with the pattern's groups.")
+    private static let extendsKeys = ConfigKey.boolean(
+        "key.enforce.uniqueness", default: true, "Whether keys gain a field for the original topic."
+    )
+    private static let originPattern = pattern(
+        "key.field.regex", "The pattern that derives the added field from the original topic."
+    ).optional()
+    private static let originReplacement = ConfigKey.string(
+        "key.field.replacement", default: "", "The added field's value, with the pattern's groups.")
+    private static let schemaNames = ConfigKey<NameAdjustment>.choice(
+        "schema.name.adjustment.mode", default: .unchanged,
+        "How to make schema names valid for Avro.")
+
+    /// The transform under its earlier and its current name, which differ in the default name of the added field.
+    static let plugins = [
+        plugin("ByLogicalTableRouter", field: "__dbz__physicalTableIdentifier"),
+        plugin("ToLogicalTopicRouter", field: "__dbz__sourceIdentifier"),
+    ]
+
+    private let topicRule: Rule
+    private let originRule: Rule?
+    /// The name of the field that keys gain, if any.
+    private let originField: String?
+    private let schemaNames: NameAdjustment
+    private var routes: [String: Route?] = [:]
+
+    private init(_ config: Config, field: String) throws(ConnectError) {
+        let replacement = config[Self.originReplacement]
+        let isDerived = config.properties[Self.originPattern.name]?.trimmedAsInJava.isEmpty == false
+        guard !isDerived || !replacement.isEmpty else {
+            throw ConnectError(.config, "The setting key.field.regex needs key.field.replacement.")
+        }
+        topicRule = Rule(config[Self.topicPattern], config[Self.topicReplacement])
+        originRule = config[Self.originPattern].map { Rule($0, replacement) }
+        originField = config[Self.extendsKeys] ? field : nil
+        schemaNames = config[Self.schemaNames]
+    }
+
+    func apply(_ input: ConnectRecord) throws(ConnectError) -> ConnectRecord? {
+        guard let route = try route(for: input.topic) else { return input }
+        var record = input
+        record.topic = route.topic
+        if !record.key.value.isNull {
+            guard let key = record.key.value.struct else {
+                throw ConnectError(
+                    .data, "The record's key is not a struct.",
+                    remedy: "Apply the router before the transforms that change the key.")
+            }
+            let schema = try route.keys.entry(for: key.schema) { schema throws(ConnectError) in
+                try keySchema(schema, topic: route.topic)
+            }
+            let added: [Value] = originField == nil ? [] : [.string(route.origin)]
+            record.key = SchemaAndValue(Struct(schema, values: key.values + added))
+        }
+        guard let envelope = record.value.value.struct, envelope.schema.isChangeEvent else {
+            return record
+        }
+        let schema = try route.envelopes.entry(for: envelope.schema) {
+            schema throws(ConnectError) in
+            envelopeSchema(schema, topic: route.topic)
+        }
+        let values = zip(schema.fields, envelope.values).map { field, value in
+            guard Self.isRow(field), let row = value.struct else { return value }
+            return .struct(Struct(field.schema, values: row.values))
+        }
+        record.value = SchemaAndValue(Struct(schema, values: values))
+        return record
+    }
+
+    private func route(for topic: String) throws(ConnectError) -> Route? {
+        if let known = routes[topic] { return known }
+        var route: Route?
+        if let target = try topicRule.apply(to: topic), !target.isEmpty {
+            route = Route(topic: target, origin: try originRule?.apply(to: topic) ?? topic)
+        }
+        if routes.count >= Self.routesMax { routes.removeAll() }
+        routes[topic] = .some(route)
+        return route
+    }
+
+    private func keySchema(_ schema: Schema, topic: String) throws(ConnectError) -> Schema {
+        if let originField, schema.field(originField) != nil {
+            throw ConnectError(
+                .data, "The record's key already has the field '\(originField)'.",
+                remedy: "Change key.field.name.")
+        }
+        return schema.modified { builder in
+            builder.name = name("Key", topic: topic)
+            if let originField { builder.addField(originField, .string) }
+        }
+    }
+
+    private func envelopeSchema(_ schema: Schema, topic: String) -> Schema {
+        var builder = SchemaBuilder(.struct, metadataOf: schema)
+        builder.name = name("Envelope", topic: topic)
+        builder.isOptional = schema.isOptional
+        for field in schema.fields {
+            builder.addField(
+                field.name,
+                Self.isRow(field)
+                    ? field.schema.modified { $0.name = name("Value", topic: topic) } : field.schema
+            )
+        }
+        return builder.build()
+    }
+
+    private func name(_ suffix: String, topic: String) -> String {
+        schemaNames.adjust("\(topic).\(suffix)", allowsDots: true)
+    }
+
+    private static func isRow(_ field: Field) -> Bool {
+        field.schema.kind == .struct && (field.name == "before" || field.name == "after")
+    }
+
+    private static func pattern(_ name: String, _ documentation: String) -> ConfigKey<
+        CapturingPattern
+    > {
+        ConfigKey.string(name, documentation).map { text throws(InvalidValue) in
+            do { return try CapturingPattern(text) } catch { throw InvalidValue("\(error)") }
+        }
+    }
+
+    private static func plugin(_ className: String, field: String) -> Plugin {
+        let fieldName = ConfigKey.string(
+            "key.field.name", default: field, "The name of the added field.")
+        return Plugin(
+            PluginDescriptor(
+                className: "io.debezium.transforms." + className,
+                summary: "Routes the change events of several tables to one topic.",
+                config: [
+                    topicPattern, topicReplacement, extendsKeys, fieldName, originPattern,
+                    originReplacement,
+                    schemaNames,
+                ]),
+            .transformation { config throws(ConnectError) in
+                try LogicalTableRouter(config, field: config[fieldName])
+            })
+    }
+}

@@ -1,0 +1,161 @@
+"""Tests change data capture under the mistakes and changes of a database's operators, and with earlier settings."""
+
+from databases import eventually
+from test_postgres_capture import ITEMS, CaptureTestCase
+
+
+class Settings(CaptureTestCase):
+    def test_a_configuration_for_debezium_1_is_translated(self):
+        self.prepare("earlier", rows=1, table_whitelist="public.items", column_blacklist="public.items.version",
+                     database_server_name="earlier", snapshot_mode="exported", truncate_handling_mode="include",
+                     setup=ITEMS + "CREATE TABLE hidden (id int PRIMARY KEY); INSERT INTO hidden VALUES (1);")
+        del self.config["topic.prefix"]
+        self.start_streaming()
+        self.sql("TRUNCATE items")
+        self.wait(lambda: len(self.events()) == 2, "the events")
+        self.assertEqual([(event["op"], event["after"]) for event in self.events()], [("r", {"id": 1}), ("t", None)])
+        self.assertEqual(self.reader.topics("earlier."), [self.topic])
+        self.assertNotIn("warnings", self.status())
+
+    def test_settings_without_effect_are_warnings(self):
+        self.prepare("leftover", rows=1, table_whitelist="public.other", signal_enabled_channels="source,kafka")
+        self.start_streaming()
+        self.assert_converges()
+        self.wait_for_status("table.whitelist is ignored", "signal.enabled.channels is ignored")
+
+    def test_filters_that_match_nothing_are_a_warning_until_a_table_matches(self):
+        self.prepare("unmatched", table_include_list="items,public.later")
+        self.start_streaming()
+        self.wait_for_status("the connector captures nothing")
+        self.sql("CREATE TABLE later (id int PRIMARY KEY)")
+        self.wait_for_status("match no captured table: items.")
+        self.assertNotIn("captures nothing", self.status())
+
+    def test_names_each_missing_privilege_and_continues_after_it_is_granted(self):
+        self.prepare("denied", rows=1, database_user="reader", database_password="pw-1",
+                     setup=ITEMS + "CREATE ROLE reader LOGIN PASSWORD 'pw-1';")
+        self.start()
+        for statement in ('ALTER ROLE "reader" REPLICATION', 'CREATE PUBLICATION "dbz_publication" FOR ALL TABLES',
+                          'GRANT SELECT ON "public"."items" TO "reader"'):
+            self.wait_for_status(statement)
+            self.sql(statement)
+        self.assert_converges()
+
+
+class Tables(CaptureTestCase):
+    def test_tables_are_created_altered_renamed_and_dropped_while_the_connector_is_behind(self):
+        self.prepare("altered")
+        self.start_streaming()
+        self.stop_connector()
+        self.sql("""CREATE TABLE "New" (id int PRIMARY KEY, v int, twice int GENERATED ALWAYS AS (id * 2) STORED);
+            INSERT INTO "New" VALUES (1, 1); ALTER TABLE "New" ALTER v TYPE text; INSERT INTO "New" VALUES (2, 'b');
+            ALTER TABLE "New" RENAME v TO w; ALTER TABLE "New" RENAME TO renamed; INSERT INTO renamed VALUES (3, 'c');
+            DROP TABLE renamed; INSERT INTO items VALUES (1)""")
+        self.resume_connector()
+        for topic, rows in (("New", [{"id": 1, "v": 1}, {"id": 2, "v": "b"}]), ("renamed", [{"id": 3, "w": "c"}])):
+            self.topic = f"altered.public.{topic}"
+            self.wait(lambda: len(self.events()) == len(rows), topic)
+            self.assertEqual([event["after"] for event in self.events()], rows)
+        self.assertEqual(self.reader.read(self.topic)[0].key(), b'{"id":3}')
+
+    def test_a_new_table_that_a_filtered_publication_lacks_is_a_warning_before_and_after_a_restart(self):
+        self.prepare("late", publication_autocreate_mode="filtered")
+        self.start_streaming()
+        self.sql("CREATE TABLE added (id int PRIMARY KEY); INSERT INTO added VALUES (1)")
+        self.wait_for_status("lacks them: public.added")
+        self.stop_connector()
+        self.resume_connector()
+        self.wait_for_status("has not captured their earlier rows: public.added")
+
+    def test_a_skipped_truncate_and_tables_with_unusable_keys_are_warnings(self):
+        self.prepare("keyless", setup=ITEMS + """CREATE TABLE bare (n int); CREATE TABLE derived (a int, b int,
+            c int GENERATED ALWAYS AS (b + 1) STORED, PRIMARY KEY (a, c)); INSERT INTO derived VALUES (1, 1);""")
+        self.start_streaming()
+        self.sql("TRUNCATE items")
+        self.wait_for_status("public.items was truncated", "no replica identity: public.bare", "generated column c")
+
+    def test_a_row_moves_between_partitions_that_are_routed_to_one_topic(self):
+        self.prepare("moved", rows=2, transforms="t", transforms_t_type="io.debezium.transforms.ByLogicalTableRouter",
+                     transforms_t_topic_regex=r"(.*)_\d", transforms_t_topic_replacement="$1", setup="""
+            CREATE TABLE items (id int PRIMARY KEY, version int DEFAULT 0) PARTITION BY RANGE (id);
+            CREATE TABLE items_1 PARTITION OF items FOR VALUES FROM (0) TO (10);""")
+        self.start_streaming()
+        self.sql("CREATE TABLE items_2 PARTITION OF items DEFAULT; UPDATE items SET id = 11 WHERE id = 1")
+        self.assert_converges()
+        self.assertEqual(self.reader.read(self.topic)[-1].key(),
+                         b'{"id":11,"__dbz__physicalTableIdentifier":"moved.public.items_2"}')
+        self.assertNotIn("warnings", self.status())
+
+
+class Slots(CaptureTestCase):
+    def test_a_second_connector_with_the_same_slot_waits_and_leaves_the_publication_alone(self):
+        self.prepare("taken", setup=ITEMS + "CREATE TABLE other (id int PRIMARY KEY);",
+                     publication_autocreate_mode="filtered", table_include_list="public.items")
+        self.start_streaming()
+        self.create("second", {**self.config, "table.include.list": "public.other", "topic.prefix": "second"})
+        self.wait_for_status("is in use", "its own slot.name", name="second")
+        self.sql("INSERT INTO items VALUES (1)")
+        self.assert_converges()
+
+    def test_a_slot_of_another_plug_in_is_converted_as_the_status_describes(self):
+        self.prepare("convert", snapshot_mode="no_data", setup=ITEMS + """
+            CREATE PUBLICATION dbz_publication FOR ALL TABLES;
+            SELECT pg_create_logical_replication_slot('convert', 'test_decoding');""", rows=2)
+        self.start()
+        self.wait_for_status("uses test_decoding",
+                             "pg_copy_logical_replication_slot('convert', 'NEW', false, 'pgoutput')")
+        self.sql("SELECT pg_copy_logical_replication_slot('convert', 'copy', false, 'pgoutput')")
+        self.worker.create(self.name, {**self.config, "slot.name": "copy"})
+        self.assert_converges()
+
+    def test_a_change_without_a_publication_fails_the_task_with_a_remedy(self):
+        self.prepare("unpublished")
+        self.start_streaming()
+        self.sql("DROP PUBLICATION dbz_publication; INSERT INTO items VALUES (1)")
+        self.wait_for_status("FAILED", "pg_drop_replication_slot('unpublished')")
+        self.stop_connector()
+        self.sql("SELECT pg_drop_replication_slot('unpublished')")
+        eventually(lambda: self.worker.request("DELETE", "/connectors/unpublished/offsets")[0] == 200, "the reset")
+        self.resume_connector()
+        self.assert_converges()
+
+
+class Limits(CaptureTestCase):
+    def test_a_slot_that_has_lost_its_wal_fails_the_task_until_a_snapshot_is_allowed(self):
+        self.prepare("lost")
+        self.start_streaming()
+        self.stop_connector()
+        self.sql("ALTER SYSTEM SET max_slot_wal_keep_size = 0; SELECT pg_reload_conf()")
+        eventually(lambda: self.sql("INSERT INTO items SELECT count(*) FROM items; SELECT pg_switch_wal(); CHECKPOINT")
+                   and self.slot("wal_status") == "lost", "the slot to be invalidated")
+        self.sql("ALTER SYSTEM RESET ALL; SELECT pg_reload_conf()")
+        self.resume_connector()
+        self.wait_for_status("FAILED", "has removed the WAL", "snapshot.mode=when_needed")
+        self.worker.create(self.name, {**self.config, "snapshot.mode": "when_needed"})
+        self.assert_converges()
+        self.wait_for_status("a snapshot has no events for deleted rows")
+
+    def test_a_large_transaction_needs_little_memory_and_resumes_after_the_connection_is_lost(self):
+        rows, size = 3000, 100_000
+        self.prepare("large", setup=ITEMS + "ALTER TABLE items ADD padding text;",
+                     column_truncate_to_8_chars="public.items.padding", max_batch_size=5)
+        self.start_streaming()
+        before = self.peak_memory()
+        self.sql(f"INSERT INTO items SELECT n, 0, repeat('x', {size}) FROM generate_series(1, {rows}) n")
+        self.wait(self.events, "the first event")
+        self.sql("SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE active")
+        self.assert_converges()
+        self.assert_no_duplicates()
+        self.assertLess(self.peak_memory() - before, rows * size / 4)
+
+    def test_an_event_that_exceeds_the_producers_limit_fails_the_task_and_is_not_skipped(self):
+        self.prepare("huge", setup=ITEMS + "ALTER TABLE items ADD padding text;")
+        self.start_streaming()
+        self.sql("INSERT INTO items VALUES (1, 0, repeat('x', 2000000)); INSERT INTO items VALUES (2)")
+        self.wait_for_status("max.request.size")
+        self.worker.create(self.name, {**self.config, "column.exclude.list": "public.items.padding"})
+        self.assert_converges()
+
+    def peak_memory(self):
+        with open(f"/proc/{self.worker.process.pid}/status") as file:
+            return next(int(line.split()[1]) * 1024 for line in file if line.startswith("VmHWM"))
