@@ -35,8 +35,16 @@ struct ReplaceField: PartTransformation {
 
     init(_ config: Config) {
         let renames = Dictionary(config[Self.renames].map { ($0[0], $0[1]) }) { _, last in last }
+        func names(_ key: ConfigKey<[String]>, earlier: String) -> Set<String> {
+            // Kafka 4.0 removed the earlier names. Ignoring them would expose fields that a Kafka 3 worker removed.
+            guard config.properties[key.name] == nil, let text = config.properties[earlier] else {
+                return Set(config[key])
+            }
+            return Set(text.split(separator: ",").map(\.trimmedAsInJava).filter { !$0.isEmpty })
+        }
         rules = Rules(
-            excluded: Set(config[Self.exclude]), included: Set(config[Self.include]),
+            excluded: names(Self.exclude, earlier: "blacklist"),
+            included: names(Self.include, earlier: "whitelist"),
             renames: renames)
         replacesNull = config[.replacesNull]
     }
