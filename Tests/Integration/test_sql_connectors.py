@@ -264,6 +264,16 @@ class WithMariaDB(ServerScenarios, WorkerTestCase):
                     connection_url=url + server)
         self.assertTrue(self.worker.wait("cipher", lambda: self.reader.payloads("cipher"), "a row")[0]["Value"])
 
+    def test_sink_isolates_a_record_that_exceeds_the_servers_packet_limit(self):
+        self.addCleanup(self.database.sql, "SET GLOBAL max_allowed_packet = DEFAULT")
+        self.database.sql("SET GLOBAL max_allowed_packet = 300032; CREATE TABLE sizes (id int, name longtext)")
+        names = ["a\0b", "x" * 600_000, "y" * 200_000, "z" * 200_000]
+        self.produce("sizes", *((None, struct(ROW, number, name)) for number, name in enumerate(names)))
+        self.sink("sizes", errors_tolerance="all", errors_deadletterqueue_topic_name="oversized",
+                  errors_deadletterqueue_topic_replication_factor=1)
+        self.assert_rows("SELECT id, length(name) FROM sizes ORDER BY id", [[0, 3], [2, 200_000], [3, 200_000]])
+        eventually(lambda: len(self.reader.read("oversized")) == 1, "the dead letter")
+
     def test_the_host_of_a_url_cannot_set_options_of_the_client_library(self):
         url = f"jdbc:mariadb://host=127.0.0.1;local-infile=1;:{self.database.port}/test"
         self.assertIn("neither a name nor an IP address", self.rejection({"connection.url": url}))
@@ -281,6 +291,13 @@ class WithSQLite(Scenarios, WorkerTestCase):
     def setUpClass(cls):
         super().setUpClass()
         cls.database = SQLite(cls.directory)
+
+    def test_replace_field_accepts_the_setting_names_of_kafka_3(self):
+        fields = [*ROW, field("card", "string"), field("pin", "int32")]
+        self.produce("masked", (None, struct(fields, 1, "a", "4111", 7)))
+        self.sink("masked", auto_create=True, transforms="t", transforms_t_type="ReplaceField$Value",
+                  transforms_t_blacklist="card", transforms_t_whitelist="id, name, card")
+        self.assert_rows("SELECT * FROM masked", [[1, "a"]])
 
     def test_file_outside_the_allowed_directories_is_rejected(self):
         url = f"jdbc:sqlite:{self.directory}/../outside.db"

@@ -20,6 +20,8 @@ internal import Model
     private var socket: Int32 = -1
     private var columns: [SQLColumn] = []
     private var bitColumns: Set<Int> = []
+    /// The server's `max_allowed_packet`. A larger statement would make it close the connection.
+    private var packetBytesMax = Int64.max
     private(set) var affectedRows = 0
     var product: SQLProduct { .mariaDB }
 
@@ -36,6 +38,7 @@ internal import Model
         }
         cancellation.register(socket: socket)
         try execute(Self.sessionSettings)
+        packetBytesMax = try rows("SELECT @@max_allowed_packet").first?.first?.integer ?? .max
     }
 
     deinit {
@@ -102,6 +105,13 @@ internal import Model
         guard !cancellation.isCancelled else { throw .cancelled }
         let text = try statement.text { index throws(SQLError) in
             try literal(statement.parameters[index])
+        }
+        // The packet has one byte for the command, and must be smaller than the limit.
+        guard text.utf8.count + 1 < packetBytesMax else {
+            throw SQLError(
+                .data,
+                "The statement has \(text.utf8.count) bytes, and the server's max_allowed_packet is \(packetBytesMax)"
+            )
         }
         guard unsafe library.pointee.mysql_real_query(handle, text, UInt(text.utf8.count)) == 0
         else {
