@@ -328,7 +328,10 @@ let connect: [Target] = [
         uses: ["ConnectAPI", "Patterns", "SQLClient", "TextFormats"], optimize: .speed),
     module(
         "ConnectPostgres", in: "Connect",
-        uses: ["Bytes", "ConnectAPI", "ConnectDatabase", "Patterns", "SQLClient", "TextFormats"],
+        uses: [
+            "Bytes", "ConnectAPI", "ConnectDatabase", "Cryptography", "Patterns", "SQLClient",
+            "TextFormats",
+        ],
         optimize: .speed),
     module(
         "ConnectSQL", in: "Connect",

@@ -172,6 +172,12 @@ CASES = {
             CREATE TABLE "other-one" (id int PRIMARY KEY, code text, "1 odd" int, price numeric(6,2));""",
         "changes": PEOPLE["changes"] + """INSERT INTO hidden VALUES (2);
             INSERT INTO "other-one" VALUES (1, 'c', 2, 3);"""},
+    "hashes": {
+        "settings": {"column.mask.hash.SHA-256.with.salt.a.b": r"public\.secrets\.(a|b)",
+                     "column.mask.hash.v2.MD5.with.salt.c": r"public\.secrets\.(c|d)"},
+        "setup": """CREATE TABLE secrets (id int PRIMARY KEY, a text, b varchar(12), c text, d char(5));
+                    INSERT INTO secrets VALUES (1, 'é表😀', 'b', 'é表😀', 'd'), (2, NULL, '', NULL, NULL);""",
+        "changes": "INSERT INTO secrets VALUES (3, repeat('a', 70000), 'b', 'c', 'd');"},
     "unwrap": {**PEOPLE, "settings": transform("ExtractNewRecordState")},
     "rewrite": {**PEOPLE, "settings": transform(
         "ExtractNewRecordState", delete_tombstone_handling_mode="rewrite-with-tombstone",

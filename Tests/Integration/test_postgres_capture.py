@@ -350,7 +350,7 @@ class Streaming(CaptureTestCase):
                                 ({"database.dbname": "absent"}, "does not exist"),
                                 ({"database.sslmode": "require"}, "TLS mode"), ({"plugin.name": "x"}, "Only pgoutput"),
                                 ({"table.include.list": "("}, "regular expression"),
-                                ({"column.mask.hash.MD5.with.salt.x": "a"}, "does not support")):
+                                ({"column.mask.hash.MD2.with.salt.x": "a"}, "does not support")):
             status, body = self.worker.request("PUT", "/connectors/invalid/config", {**self.config, **change})
             self.assertEqual(status, 400, change)
             self.assertIn(message, body["message"])

@@ -18,10 +18,12 @@ class Settings(CaptureTestCase):
         self.assertNotIn("warnings", self.status())
 
     def test_settings_without_effect_are_warnings(self):
-        self.prepare("leftover", rows=1, table_whitelist="public.other", signal_enabled_channels="source,kafka")
+        self.prepare("leftover", rows=1, table_whitelist="public.other", signal_enabled_channels="source,kafka",
+                     column_mask_with_3_chars="public.items.version")
         self.start_streaming()
         self.assert_converges()
-        self.wait_for_status("table.whitelist is ignored", "signal.enabled.channels is ignored")
+        self.wait_for_status("table.whitelist is ignored", "signal.enabled.channels is ignored",
+                             "version is not masked")
 
     def test_filters_that_match_nothing_are_a_warning_until_a_table_matches(self):
         self.prepare("unmatched", table_include_list="items,public.later")
@@ -57,6 +59,14 @@ class Tables(CaptureTestCase):
             self.wait(lambda: len(self.events()) == len(rows), topic)
             self.assertEqual([event["after"] for event in self.events()], rows)
         self.assertEqual(self.reader.read(self.topic)[0].key(), b'{"id":3}')
+
+    def test_a_key_column_that_was_renamed_after_a_change_is_a_warning(self):
+        self.prepare("rekeyed", setup=ITEMS + "ALTER TABLE items REPLICA IDENTITY FULL;")
+        self.start_streaming()
+        self.stop_connector()
+        self.sql("INSERT INTO items VALUES (1); ALTER TABLE items RENAME id TO number")
+        self.resume_connector()
+        self.wait_for_status("lack the key column number")
 
     def test_a_new_table_that_a_filtered_publication_lacks_is_a_warning_before_and_after_a_restart(self):
         self.prepare("late", publication_autocreate_mode="filtered")

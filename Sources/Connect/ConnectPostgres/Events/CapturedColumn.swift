@@ -50,10 +50,10 @@ struct CapturedColumn {
         placeholder = ValueDecoder.placeholder(marker, schema: schema)
     }
 
-    /// Masks the column if it holds text, or truncates it if it holds text or bytes.
+    /// Masks or hashes the column if it holds text, or truncates it if it holds text or bytes.
     mutating func apply(_ redaction: PostgresSettings.Redaction) {
         switch redaction {
-        case .mask:
+        case .mask, .hash:
             guard schema.kind == .string else { return }
             schema = schema.modified { $0.setParameter("masked", "true") }
         case .truncate(let length):
@@ -84,13 +84,17 @@ struct CapturedColumn {
 }
 
 extension PostgresSettings.Redaction {
-    func apply(to value: Value) -> Value {
+    /// True if the result for a placeholder would look like the result for a real value.
+    var dependsOnValue: Bool { if case .mask = self { false } else { true } }
+
+    func apply(to value: Value) throws -> Value {
         switch (self, value) {
+        case (.hash(let hash), .string(let text)): .string(try hash.hash(text))
         case (.mask(let length), _): .string(String(repeating: "*", count: length))
         case (.truncate(let length), .string(let text)):
             .string(String(text.unicodeScalars.prefix(length)))
         case (.truncate(let length), .bytes(let bytes)): .bytes(Array(bytes.prefix(length)))
-        case (.truncate, _): value
+        case (.truncate, _), (.hash, _): value
         }
     }
 }

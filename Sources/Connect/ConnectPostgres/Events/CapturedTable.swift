@@ -70,15 +70,7 @@ final class CapturedTable {
         }
         keyColumns = key.compactMap { name in keyColumns.first { $0.name == name } }
         try buildSchemas()
-        if let generated = definition.key.first(where: { definition[$0] == nil }),
-            key.allSatisfy(definition.key.contains)
-        {
-            warnings.set(
-                "generatedKeyColumn", about: name.description,
-                "The keys of \(name) may not be unique, because PostgreSQL does not publish the generated column "
-                    + "\(generated). Name other columns in message.key.columns, and set REPLICA IDENTITY FULL."
-            )
-        }
+        warnOfIncompleteKey(key, definition: definition)
     }
 
     /// Returns the positions of the unchanged TOAST values that the event of an update needs.
@@ -107,7 +99,7 @@ final class CapturedTable {
         }
         for column in valueColumns {
             let value = try value(of: column, tuple.cells[column.index], bytes, isOld)
-            row.values.append(column.redaction?.apply(to: value) ?? value)
+            row.values.append(try column.redaction?.apply(to: value) ?? value)
         }
         return row
     }
@@ -131,6 +123,21 @@ final class CapturedTable {
         }
         if !column.schema.isOptional { try makeOptional(column.index) }
         return .null
+    }
+
+    private func warnOfIncompleteKey(_ key: [String], definition: TableDefinition) {
+        let missing = definition.key.first { name in !relation.columns.contains { $0.name == name }
+        }
+        guard let missing, key.allSatisfy(definition.key.contains) else { return }
+        let cause =
+            definition[missing] == nil
+            ? "PostgreSQL does not publish the generated column \(missing). Name other columns in "
+                + "message.key.columns, and set REPLICA IDENTITY FULL."
+            : "some of its changes lack the key column \(missing). Check whether the column was added or renamed "
+                + "since, and whether the publication contains it."
+        warnings.set(
+            "incompleteKey", about: name.description,
+            "The keys of \(name) may not be unique, because \(cause)")
     }
 
     private func reportUnrepresentable(_ column: CapturedColumn, _ cause: String) throws {
@@ -197,16 +204,26 @@ final class CapturedTable {
         var captured = captured
         let path = "\(name).\(column.name)"
         if let rule = try settings.redactions.first(where: { try $0.columns.matches(path) }) {
-            captured.apply(rule.redaction)
+            var redaction = rule.redaction
+            let modifier = column.typeModifier >= 0 ? column.typeModifier : type.modifier
+            if case .hash(var hash) = redaction, modifier > 4 {
+                hash.length = Int(modifier - 4)
+                redaction = .hash(hash)
+            }
+            captured.apply(redaction)
+            if captured.redaction == nil {
+                warnings.set(
+                    "columnNotRedacted", about: path,
+                    "The column \(path) is not masked or truncated, because its type \(type.name) is not text. "
+                        + "To hide it, add it to column.exclude.list.")
+            }
         }
         if try settings[PostgresKeys.columnsWithType].matches(path)
             || settings[PostgresKeys.typesWithType].matches("\(name).\(type.name)")
         {
             captured.describe(type, modifier: column.typeModifier)
         }
-        // Truncation would make the placeholder look like an ordinary value.
-        let isTruncated = if case .truncate = captured.redaction { true } else { false }
-        if try captured.placeholder == nil || isTruncated
+        if try captured.placeholder == nil || captured.redaction?.dependsOnValue == true
             || settings.reselection?.columns.accepts("\(name):\(column.name)") == true
         {
             reselectedIndexes.insert(captured.index)

@@ -20,13 +20,14 @@ final class PostgresSettings {
 
     /// A change to the text of a column.
     enum Redaction {
+        case hash(ColumnHash)
         case mask(length: Int)
         case truncate(length: Int)
     }
 
     /// The settings of Debezium that change events or protect data, and that this connector cannot honour.
     private static let unsupported: KeyValuePairs<String, [String]> = [
-        "column.mask.hash.*": [], "converters": [], "driver.ssl*": [],
+        "converters": [], "driver.ssl*": [],
         "database.sslfactory": ["org.postgresql.ssl.NonValidatingFactory"],
         "snapshot.query.mode": ["select_all"], "source.struct.version": ["v2"],
         "transaction.topic": ["${database.server.name}.transaction"],
@@ -136,6 +137,9 @@ final class PostgresSettings {
         if name == ReselectSettings.name {
             reselection = try ReselectSettings(
                 alias: value.trimmedAsInJava, properties: config.properties)
+        } else if name.hasPrefix(ColumnHash.prefix) {
+            redactions.append(
+                (try NamePatterns(list: value), .hash(try ColumnHash(settingName: name))))
         } else if name.hasPrefix("column.mask.with.") || name.hasPrefix("column.truncate.to.") {
             guard words.count == 5, words[4] == "chars", let length = Int(words[3]),
                 (0...1 << 20).contains(length)
