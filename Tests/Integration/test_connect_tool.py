@@ -142,6 +142,11 @@ class ConnectTool(WorkerTestCase):
         schema = {"type": "struct", "fields": [{"field": "id", "type": "string"}]}
         steps = self.document(*sample(value={"schema": schema, "payload": {"id": "3"}}))["steps"]
         self.assertEqual(steps[-1]["record"]["valueSchema"]["fields"][0]["type"], "int32")
+        schema["fields"] += [
+            {"field": "tags", "type": "array", "items": {"type": "string"}, "optional": True},
+            {"field": "source", "type": "struct", "name": "shop.Source", "fields": [], "optional": True}]
+        self.assertIn("  valueSchema: {id: int32, tags: [string]?, source: Source?}\n",
+                      self.connect(*sample(value={"schema": schema, "payload": {"id": "3"}})))
         self.produce("dry", ["{bad"])
         self.assertIn("input (JsonConverter): failed", self.failure("dry-run", path, "--topic", "dry"))
         self.write("dry.json", {**settings, "transforms.cast.spec": "id:huge"})

@@ -52,11 +52,30 @@ struct DryRunReport {
             if let error = step["error"]?.string { lines.append("  \(error)") }
             guard let record = step["record"], let parts = record.members else { continue }
             for part in parts where Self.isShown(part, before: previous[part.name]) {
-                lines.append("  \(part.name): \(part.value.text())")
+                let isSchema = part.name.hasSuffix("Schema") && part.value != .null
+                let text =
+                    isSchema ? Self.summary(of: part.value, isNested: false) : part.value.text()
+                lines.append("  \(part.name): \(text)")
             }
             previous = record
         }
         return lines
+    }
+
+    /// Returns a schema in a short notation, such as `Order {id: int32, tags: [string], paid: Timestamp?}`. A nested
+    /// schema that has a name is shown by the last part of that name.
+    private static func summary(of schema: JSONValue, isNested: Bool = true) -> String {
+        let name = schema["name"]?.string?.split(separator: ".").last.map(String.init)
+        var text = name ?? schema["type"]?.string ?? ""
+        if let fields = schema["fields"]?.array, name == nil || !isNested {
+            let members = fields.map { "\($0["field"]?.string ?? ""): \(summary(of: $0))" }
+            text = (name.map { $0 + " " } ?? "") + "{\(members.joined(separator: ", "))}"
+        } else if let items = schema["items"] {
+            text = "[\(summary(of: items))]"
+        } else if let keys = schema["keys"], let values = schema["values"] {
+            text = "[\(summary(of: keys)): \(summary(of: values))]"
+        }
+        return schema["optional"]?.bool == true ? text + "?" : text
     }
 
     private static func isShown(_ part: JSONValue.Member, before: JSONValue?) -> Bool {
