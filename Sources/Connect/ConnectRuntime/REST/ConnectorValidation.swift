@@ -1,5 +1,6 @@
 internal import ConnectAPI
 internal import ConnectCore
+internal import ConnectHerder
 internal import Model
 internal import Patterns
 internal import TextFormats
@@ -105,6 +106,12 @@ struct ConnectorValidation {
                 let own = check(
                     [type] + (isTransform ? condition : []), prefix: prefix, group: group)
             else { continue }
+            if isTransform, own.properties["negate"] != nil, own.properties["predicate"] == nil {
+                problems.append(
+                    ConfigProblem(
+                        prefix + "negate",
+                        "There is no predicate to negate. Set \(prefix)predicate."))
+            }
             attempt(prefix + "type") {
                 let plugins = $0.worker.plugins
                 let plugin = try plugins.plugin(
@@ -121,7 +128,20 @@ struct ConnectorValidation {
         }
     }
 
+    /// Consumers cannot join the group of the workers, which has another protocol type.
+    private mutating func checkConsumerGroup() {
+        let group = ClientSettings(worker: worker.config, connector: values).groupID
+        guard group == worker.cluster?.groupID else { return }
+        let override = "consumer.override.group.id"
+        problems.append(
+            ConfigProblem(
+                values[override] == nil ? "name" : override,
+                "The consumer group \(group) is the group of the workers. Set \(override) to another name."
+            ))
+    }
+
     private mutating func checkSink(_ config: Config) {
+        checkConsumerGroup()
         let topics = config[ConnectorSetting.topics].filter { !$0.isEmpty }
         let (pattern, deadLetters) = (
             config[ConnectorSetting.topicsPattern], config[ConnectorSetting.deadLetterTopic]

@@ -38,7 +38,17 @@ extension RESTAPI {
         let (name, settings) = (call.name, try Self.named(call.name, call.body().requireSettings()))
         let isNew = try leaderSnapshot().config.connectors[name] == nil
         try validate(settings)
-        try change { _ in [.connector(name, settings)] }
+        try change { config throws(RequestError) in
+            guard
+                config.connectors.keys.allSatisfy({ $0 != name || $0.utf8.elementsEqual(name.utf8) }
+                )
+            else {
+                throw RequestError(
+                    409, "Connector \(name) already exists under another Unicode form of this name."
+                )
+            }
+            return [.connector(name, settings)]
+        }
         return try stored(name, isNew: isNew)
     }
 

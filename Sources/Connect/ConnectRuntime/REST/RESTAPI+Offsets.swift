@@ -93,6 +93,14 @@ extension RESTAPI {
         guard let elements = body["offsets"]?.array, !elements.isEmpty else {
             throw RequestError(400, "The body must have a non-empty array named offsets.")
         }
+        // A missing offset is a reset, so a misspelled member must not be ignored.
+        let names = elements.flatMap { $0.members ?? [] }.map(\.name)
+        if let unknown = names.first(where: { $0 != "partition" && $0 != "offset" }) {
+            throw RequestError(
+                400,
+                "The member \(unknown) is unknown. An element of offsets has a partition and an offset."
+            )
+        }
         return elements.map {
             ($0["partition"] ?? .null, $0["offset"] == .null ? nil : $0["offset"])
         }

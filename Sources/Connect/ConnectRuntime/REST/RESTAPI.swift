@@ -151,9 +151,13 @@ final class RESTAPI: Sendable {
 }
 
 extension ClusterConfigState {
+    /// Returns the connector whose name has exactly these bytes. Swift also treats other Unicode forms of a name as
+    /// equal, but their records in the config topic would have different keys.
     func existing(_ name: String) throws(RequestError) -> Connector {
-        guard let connector = connectors[name] else { throw .unknownConnector(name) }
-        return connector
+        guard let index = connectors.index(forKey: name),
+            connectors[index].key.utf8.elementsEqual(name.utf8)
+        else { throw .unknownConnector(name) }
+        return connectors[index].value
     }
 }
 

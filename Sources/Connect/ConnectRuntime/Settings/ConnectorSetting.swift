@@ -44,6 +44,16 @@ package enum ConnectorSetting {
         "header.converter", "The header converter, instead of the worker's."
     )
     .optional().group("Common")
+    /// Kafka's settings for loading classes and for expiring secrets. Tools expect them in a validation result.
+    private static let ignored: ConfigDefinition = [
+        pluginVersion("connector"), pluginVersion("key.converter"),
+        pluginVersion("value.converter"),
+        pluginVersion("header.converter"),
+        ConfigKey.string(
+            "config.action.reload", default: "restart",
+            "Has no effect, because the values of the built-in config providers do not expire."
+        ).group("Common"),
+    ]
     static let transforms = aliases(
         "transforms", "The aliases of the transforms, in the order in which they apply."
     )
@@ -110,11 +120,13 @@ package enum ConnectorSetting {
     )
     .require(TopicName.rule) { TopicName.isValid($0) }.optional().group("offsets.topic")
 
-    package static let common: ConfigDefinition = [
-        name, className, tasksMax, enforcesTasksMax, keyConverter, valueConverter, headerConverter,
-        transforms,
-        predicates, retryTimeout, retryBackoffMax, tolerance, logsErrors, logsMessages,
-    ]
+    package static let common: ConfigDefinition =
+        [
+            name, className, tasksMax, enforcesTasksMax, keyConverter, valueConverter,
+            headerConverter,
+            transforms,
+            predicates, retryTimeout, retryBackoffMax, tolerance, logsErrors, logsMessages,
+        ] + ignored
     package static let sink: ConfigDefinition = [
         topics, topicsPattern, deadLetterTopic, deadLetterReplicas, addsDeadLetterHeaders,
     ]
@@ -124,6 +136,13 @@ package enum ConnectorSetting {
 
     static func definition(for plugin: Plugin) -> ConfigDefinition {
         common + (plugin.kind == .sink ? sink : source)
+    }
+
+    private static func pluginVersion(_ plugin: String) -> ConfigKey<String?> {
+        ConfigKey.string(
+            "\(plugin).plugin.version",
+            "Has no effect, because a worker has one version of each plug-in."
+        ).optional().group("Common")
     }
 
     private static func aliases(_ name: String, _ documentation: String) -> ConfigKey<[String]> {
