@@ -2,6 +2,7 @@
 
 import json
 import socket
+from urllib.parse import quote
 
 from confluent_kafka import Producer
 
@@ -93,6 +94,23 @@ class BadInput(SinkTestCase):
         self.assertIn("Shorten the configuration", self.failure("wide"))
         self.assertEqual(self.worker.request("PATCH", "/connectors/wide/config", {"more": "x" * 900_000})[0], 400)
 
+    def test_a_connector_with_too_many_tasks_fails_before_any_task_starts(self):
+        self.create("many", self.sink(**{"tasks.max": "10000"}))
+        self.assertIn("connector.tasks.limit", self.failure("many"))
+        self.assertEqual(self.worker.request("GET", "/connectors/many/tasks")[1], [])
+
+    def test_odd_names_identify_separate_connectors(self):
+        names = ["a", "a-0", "a b", "a/b", "a%2Fb", "a?b#c", "..", "x:connector-y", "\u00e9"]
+        for name in names:
+            self.addCleanup(self.worker.delete, quote(name, safe=""))
+            self.worker.request("POST", "/connectors", {"name": name, "config": self.sink(), "initial_state": "PAUSED"})
+        self.assertEqual([self.worker.request("GET", f"/connectors/{quote(name, safe='')}")[1].get("name")
+                          for name in names], names)
+        # This name has other bytes than the last one, but is equal to it as a Swift string.
+        path = "/connectors/" + quote("e\u0301")
+        self.assertEqual(self.worker.request("PUT", path + "/config", self.sink())[0], 409)
+        self.assertEqual(self.worker.request("DELETE", path)[0], 404)
+
     def test_a_provided_value_is_hidden_even_if_it_is_trimmed_or_part_of_a_setting(self):
         append(f"{self.directory}/secret", ["hunter2("])
         variable = f"${{directory:{self.directory}:secret}}"
@@ -164,3 +182,8 @@ class CorruptInternalTopics(WorkerTestCase):
         status, body = self.worker.request("PUT", "/connectors/in/config",
                                            {**source, "offsets.storage.topic": "g-config"})
         self.assertEqual(status, 400, body)
+
+    def test_a_sink_cannot_use_the_group_of_the_workers(self):
+        sink = {"connector.class": "FileStreamSink", "topics": "t", "consumer.override.group.id": "g"}
+        self.assertIn("is the group of the workers",
+                      self.worker.request("PUT", "/connectors/s/config", sink)[1]["message"])

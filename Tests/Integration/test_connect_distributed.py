@@ -120,6 +120,56 @@ class DistributedWorkerTests(unittest.TestCase):
         self.assertEqual(workers[1].request("DELETE", "/connectors/once/offsets")[0], 200)
         self.assertEqual(workers[0].offset("once"), {})
 
+    def test_a_source_that_was_suspended_past_its_session_writes_no_records_or_offsets(self):
+        workers = self.start_workers(2, session_timeout_ms=6000, **{"task.shutdown.graceful.timeout.ms": 1})
+        path, values = f"{self.directory}/t.in", lambda: [record.value() for record in self.reader.read("t")]
+        append(path, ["one"])
+        workers[0].create("in", self.source("t"))
+        self.wait_for({"position": 4}, lambda: workers[0].offset("in"))
+        zombie = eventually(lambda: self.owner("in", workers[0]), "a running task")
+        other = workers[1 - workers.index(zombie)]
+        zombie.process.send_signal(signal.SIGSTOP)
+        self.wait_for(other, lambda: self.owner("in", other))
+        append(path, ["two"])
+        self.wait_for({"position": 8}, lambda: other.offset("in"))
+        zombie.process.send_signal(signal.SIGCONT)
+        self.wait_for(True, lambda: "groupJoined" in zombie.log().partition("groupSessionExpired")[2])
+        self.assertEqual((values(), other.offset("in")), ([b"one", b"two"], {"position": 8}))
+
+    def test_a_worker_reports_the_deletion_of_an_internal_topic_and_keeps_its_sinks_running(self):
+        for number, kind in enumerate(["config", "offset", "status"]):
+            worker = distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, kind)
+            self.addCleanup(worker.kill)
+            self.workers.append(worker.start())
+            worker.create(kind, {"connector.class": "FileStreamSink", "file": f"{self.directory}/{kind}.out",
+                                 "topics": "t", **STRINGS})
+            self.wait_for(["RUNNING"] * 2, lambda: states(worker, kind))
+            run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete", "--topic", f"{kind}-{kind}")
+        self.cluster.create_topic("config-config", partitions=1, cleanup_policy="compact")
+        for worker in self.workers:
+            self.wait_for(True, lambda: "was deleted" in worker.request("GET", "/health")[1]["message"])
+        append(f"{self.directory}/t.in", ["one"])
+        configs, offsets, statuses = self.workers
+        self.assertIn("config-config was deleted",
+                      configs.request("PUT", "/connectors/in/config", self.source("t"))[1]["message"])
+        self.assertEqual(configs.request("GET", "/connectors/config/config")[1]["topics"], "t")
+        offsets.create("in", self.source("t"))
+        self.assertIn("offset-offset was deleted", eventually(lambda: offsets.failure("in"), offsets.log))
+        statuses.create("in", self.source("t"))
+        for kind in "config", "offset", "status":
+            self.wait_for(["one"], lambda: lines_of(f"{self.directory}/{kind}.out"))
+        self.assertEqual([worker.terminate() for worker in self.workers], [0] * 3)
+
+    def test_a_generated_worker_file_may_list_a_config_provider_that_is_not_available(self):
+        [worker] = self.start_workers(
+            1, config_providers="secrets,env",
+            config_providers_secrets_class="io.strimzi.kafka.KubernetesSecretConfigProvider",
+            config_providers_env_class="org.apache.kafka.common.config.provider.EnvVarConfigProvider")
+        self.wait_for(True, lambda: "Connectors that use this config provider will fail" in worker.log())
+        worker.create("plain", self.source("t", note="${env:HOME}"))
+        status, body = worker.request("PUT", "/connectors/secret/config", self.source("t", note="${secrets:a/b:c}"))
+        self.assertEqual((status, "KubernetesSecretConfigProvider" in body["message"]), (400, True))
+
     def test_workers_use_https_and_the_users_of_a_jaas_file(self):
         pem, certificate = make_certificate(self.directory, "worker")
         append(f"{self.directory}/users", ["ann=secret"])
@@ -153,16 +203,17 @@ class DistributedWorkerTests(unittest.TestCase):
         statuses = json.loads(run(*tool, "--user", "ann:secret", "list", "--json").stdout)["connectors"]
         self.assertEqual(len({status["workerId"] for status in statuses}), 2)
 
-    def test_workers_that_ask_for_an_older_protocol_form_a_cluster_and_warn(self):
-        for number, protocol in enumerate(["eager", "compatible"]):
+    def test_workers_with_older_protocols_form_a_cluster_that_still_requires_signatures(self):
+        for number, protocol in enumerate(["compatible", "eager"]):
             worker = distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, "g",
                                         connect_protocol=protocol)
             self.addCleanup(worker.kill)
             self.workers.append(worker.start())
-            self.wait_for(True, lambda: f"connect.protocol is {protocol}" in worker.log())
+            self.wait_for(True, lambda: f"protocol={protocol}" in worker.log())
         append(f"{self.directory}/t.in", ["one"])
         worker.create("in", self.source("t"))
         self.wait_for(1, lambda: len(self.reader.read("t")))
+        self.assertEqual(self.workers[0].request("POST", "/connectors/in/tasks", [{"file": "/etc/passwd"}])[0], 400)
         metrics = fetch(worker.url + "/metrics")[2]
         self.assertIn(f'rebalance_metrics_leader_name{{leader_name="{self.workers[0].url}/"}} 1', metrics)
         self.assertRegex(metrics, r"rebalance_metrics_time_since_last_rebalance_ms \d+")

@@ -156,6 +156,8 @@ class StandaloneWorkerTests(WorkerTestCase):
         for name, offset, repeats in ("moved", {"position": 3}, 2), ("copy", {"kafka_offset": 1}, 4):
             self.expect(204, "PUT", f"/connectors/{name}/stop")
             body = self.expect(200, "GET", f"/connectors/{name}/offsets")
+            misspelled = {"partition": body["offsets"][0]["partition"], "ofset": offset}
+            self.expect(400, "PATCH", f"/connectors/{name}/offsets", {"offsets": [misspelled]})
             body["offsets"][0]["offset"] = offset
             self.expect(200, "PATCH", f"/connectors/{name}/offsets", body)
             self.expect(202, "PUT", f"/connectors/{name}/resume")
@@ -174,6 +176,9 @@ class StandaloneWorkerTests(WorkerTestCase):
         transform = {"transforms": "r", "transforms.r.type": "RegexRouter"}
         self.assertIn("transforms.r.regex",
                       self.expect(400, "PUT", "/connectors/n/config", self.sink("t", **transform))["message"])
+        negated = {"transforms": "f", "transforms.f.type": "Filter", "transforms.f.negate": "true"}
+        self.assertIn("no predicate to negate",
+                      self.expect(400, "PUT", "/connectors/n/config", self.sink("t", **negated))["message"])
         unknown = self.expect(400, "PUT", "/connectors/n/config", {"connector.class": "com.example.Missing"})
         self.assertIn("FileStreamSinkConnector", unknown["message"])
         huge = {"name": "n", "config": self.sink("t", **{str(number): "" for number in range(100_000)})}
@@ -255,10 +260,12 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.assertIn(f"(Kafka {info['version']})", run("version").stdout)
         self.assertEqual({plugin["type"] for plugin in self.expect(200, "GET", "/connector-plugins")},
                          {"source", "sink"})
-        self.assertIn("topics",
-                      [key["name"] for key in self.expect(200, "GET", "/connector-plugins/FileStreamSink/config")])
+        self.assertLess({"topics", "config.action.reload", "connector.plugin.version"},
+                        {key["name"] for key in self.expect(200, "GET", "/connector-plugins/FileStreamSink/config")})
         changed = self.expect(200, "PUT", "/admin/loggers/org.apache.kafka.connect.file", {"level": "debug"})
-        self.assertEqual(self.expect(200, "GET", f"/admin/loggers/{changed[0]}")["level"], "DEBUG")
+        self.assertEqual(changed[0], "org.apache.kafka.connect.file")
+        self.assertEqual({self.expect(200, "GET", f"/admin/loggers/{name}")["level"] for name in changed}, {"DEBUG"})
+        self.assertEqual(self.expect(200, "PUT", f"/admin/loggers/{changed[1]}", {"level": "debug"}), [])
         self.expect(405, "DELETE", "/connectors")
 
     def test_https_requires_a_client_certificate_and_a_password(self):

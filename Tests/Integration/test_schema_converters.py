@@ -10,7 +10,7 @@ import debezium_cases
 from databases import PostgreSQL, eventually
 from schema_scenarios import mutate
 from serde_scenarios import ORDER, ORDER_SCHEMAS, REGISTRY_URL, RegistryCase, Scenarios, forward
-from sink_test_case import SinkTestCase, dotted
+from sink_test_case import DEAD_LETTERS, SinkTestCase, dotted
 from test_avro_schema import record
 
 CLASSES = {
@@ -398,6 +398,32 @@ class InAWorker(RegistryCase, SinkTestCase):
         self.wait_for_commit("outage", 2)
         with open(path) as file:
             self.assertEqual(file.read(), "Struct{n=1}\nStruct{n=2}\n")
+
+    def test_a_registry_outage_skips_no_record_even_if_all_errors_are_tolerated(self):
+        proxy, path = self.endpoint(lambda request: (503, {}, b"")), f"{self.directory}/files/tolerant.txt"
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        schema_id = self.register("tolerant-value", "avro", record(("n", "int")))
+        self.send("tolerant", self.python_write("avro", "tolerant", schema_id, {"n": 1}))
+        self.create(
+            "tolerant",
+            {
+                "connector.class": "FileStreamSink",
+                "topics": "tolerant",
+                "file": path,
+                **DEAD_LETTERS,
+                "errors.deadletterqueue.topic.name": "tolerant-dead",
+                "value.converter": CLASSES["avro"],
+                "value.converter.schema.registry.url": proxy.url,
+                "value.converter.max.retries": "0",
+            },
+        )
+        self.assertIn("is unavailable", self.failure("tolerant"))
+        proxy.respond = lambda request: (404, {}, b"The proxy has no backend.")
+        eventually(lambda: "HTTP status 404" in (self.worker.failure("tolerant") or ""), self.worker.log)
+        proxy.respond = forward
+        eventually(lambda: self.worker.offset("tolerant") == {"kafka_offset": 1}, self.worker.log)
+        with open(path) as file:
+            self.assertEqual((file.read(), self.reader.read("tolerant-dead")), ("Struct{n=1}\n", []))
 
     def test_python_reads_the_changes_of_a_postgres_table_in_every_format(self):
         postgres = self.start_database(PostgreSQL)

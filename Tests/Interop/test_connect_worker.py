@@ -79,8 +79,17 @@ class WorkerTakeover(unittest.TestCase):
             connect(*words)
 
     def test_distributed_workers_form_one_cluster_and_take_over_from_each_other(self):
+        self.take_over("sessioned")
+
+    def test_distributed_workers_form_one_cluster_with_the_compatible_protocol(self):
+        self.take_over("compatible")
+
+    def test_distributed_workers_form_one_cluster_with_the_eager_protocol(self):
+        self.take_over("eager")
+
+    def take_over(self, protocol):
         settings = {"exactly_once_source_support": "enabled", "plugin_discovery": "service_load",
-                    "scheduled_rebalance_max_delay_ms": 0}
+                    "scheduled_rebalance_max_delay_ms": 0, "connect_protocol": protocol}
         kafka, martlet = (
             distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, "g", command,
                                **settings)

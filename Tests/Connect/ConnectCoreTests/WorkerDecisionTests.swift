@@ -13,9 +13,9 @@ struct WorkerDecisionTests {
         _ assignor: inout CooperativeAssignor, _ jobs: [Job], _ members: inout [WorkerMetadata],
         at now: Instant = .zero
     ) throws -> [WorkerAssignment] {
-        let received = try members.map { try WorkerMetadata($0.bytes) }
+        let received = try members.map { try WorkerMetadata($0.bytes(for: .sessioned)) }
         let results = try assignor.assign(jobs, to: received, template: template, now: now).map {
-            try WorkerAssignment($0.bytes)
+            try WorkerAssignment($0.bytes(for: .sessioned))
         }
         let owned = Set(members.flatMap(\.jobs))
         #expect(
@@ -103,14 +103,14 @@ struct WorkerDecisionTests {
         #expect(batches.takeCommittable() == offset(3) && batches.isEmpty)
     }
 
-    @Test func `only retriable errors are retried, and only until the timeout`() {
+    @Test func `a retriable error is retried until the timeout, and never skipped`() {
         let policy = ErrorPolicy(
             toleratesAll: true, retryTimeout: .seconds(1), backoffMax: .seconds(60))
         let retriable = ConnectError(.retriable, "")
         #expect(
             policy.decide(retriable, retries: 1, elapsed: .milliseconds(300))
                 == .retry(after: .milliseconds(600)))
-        #expect(policy.decide(retriable, retries: 2, elapsed: .seconds(1)) == .skip)
+        #expect(policy.decide(retriable, retries: 2, elapsed: .seconds(1)) == .fail)
         #expect(policy.decide(ConnectError(.data, ""), retries: 0, elapsed: .zero) == .skip)
         #expect(policy.decide(ConnectError(.fatal, ""), retries: 0, elapsed: .zero) == .fail)
     }

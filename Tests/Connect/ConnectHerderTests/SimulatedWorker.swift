@@ -32,7 +32,9 @@ final class SimulatedConnectCluster: @unchecked Sendable {
 
     deinit { kafka.end() }
 
-    func addWorker() { workers.append(SimulatedWorker(in: self)) }
+    func addWorker(offering groupProtocol: GroupProtocol = .sessioned) {
+        workers.append(SimulatedWorker(in: self, offering: groupProtocol))
+    }
 
     /// Changes the configuration through the leader, and returns whether that succeeded.
     func change(_ records: [ConfigRecord]) -> Bool {
@@ -96,12 +98,13 @@ final class SimulatedWorker: JobRunner, HTTPTransport, @unchecked Sendable {
     private var settings: HerderConfiguration.Cluster
     private var loop: any EventLoop { host.runtime.loop }
 
-    init(in cluster: SimulatedConnectCluster) {
+    init(in cluster: SimulatedConnectCluster, offering groupProtocol: GroupProtocol) {
         (self.cluster, host) = (cluster, cluster.kafka.makeClient())
         var membership = WorkerMembership.Configuration(url: "http://\(host.host)/")
         (membership.sessionTimeout, membership.heartbeatInterval) = (
             cluster.sessionTimeout, cluster.sessionTimeout * 3 / 10
         )
+        membership.groupProtocol = groupProtocol
         settings = HerderConfiguration.Cluster(
             groupID: "workers", client: host.configuration, membership: membership,
             configTopic: InternalTopic("configs", partitionCount: 1, replicationFactor: 3),

@@ -64,6 +64,24 @@ struct WorkerFailureTests {
                 == before.count - 1)
     }
 
+    @Test(arguments: [GroupProtocol.compatible, .eager])
+    func `the group uses an older protocol only while a member needs it`(older: GroupProtocol)
+        throws
+    {
+        let cluster = try begin(seed: 3, sessionTimeout: .seconds(3))
+        let tasks = { Set(cluster.workers[0].runs.keys.filter(\.job.isTask)) }
+        let selected = { Set(cluster.workers.map { $0.herder.membership?.groupProtocol }) }
+        cluster.addWorker(offering: older)
+        #expect(converges(cluster, within: .seconds(15)) && selected() == [older])
+        let before = tasks()
+        try #require(cluster.change([.connector("c", ["tasks.max": "1"])]))
+        #expect(converges(cluster, within: .seconds(30)))
+        #expect(before.isDisjoint(with: tasks()) == (older == .eager))
+        cluster.workers.removeLast().host.losePower()
+        #expect(converges(cluster, within: .seconds(15)) && selected() == [.sessioned])
+        #expect(cluster.violations == [])
+    }
+
     @Test(arguments: UInt64(10)...15)
     func `workers converge after crashes, partitions and configuration changes`(seed: UInt64) throws
     {
@@ -89,7 +107,7 @@ struct WorkerFailureTests {
         let worker = cluster.workers[index]
         switch kafka.randomInt(0...8) {
         case 0, 1: cluster.workers.remove(at: index).host.losePower()
-        case 2: cluster.addWorker()
+        case 2: cluster.addWorker(offering: GroupProtocol.allCases[round % 3])
         case 3:
             worker.host.run { worker.herder.stop { worker.hasStopped = true } }
             _ = advance(cluster, atMost: .seconds(5)) { worker.hasStopped }

@@ -1,6 +1,33 @@
 public import Bytes
 internal import Model
 
+/// A version of the protocol between the workers of a group. It corresponds to Kafka's `ConnectProtocolCompatibility`.
+public enum GroupProtocol: String, CaseIterable, Sendable {
+    /// Every worker stops all its jobs before each rebalance.
+    case eager
+    /// Only the jobs that must move are stopped (KIP-415).
+    case compatible
+    /// Like `compatible`, and Kafka's workers also verify the signatures of internal requests (KIP-507).
+    case sessioned
+
+    /// This protocol and all older ones, in order of preference. The group uses the first that all members offer.
+    public var withFallbacks: [GroupProtocol] {
+        Self.allCases.filter { $0.version <= version }.reversed()
+    }
+
+    /// The name in JoinGroup and SyncGroup requests. The raw value is the name in the setting `connect.protocol`.
+    public var wireName: String { self == .eager ? "default" : rawValue }
+
+    /// The first field of the protocol's messages.
+    fileprivate var version: Int16 {
+        switch self {
+        case .eager: 0
+        case .compatible: 1
+        case .sessioned: 2
+        }
+    }
+}
+
 /// The assignment that the leader sends to one worker (KIP-415). It corresponds to Kafka's `ExtendedAssignment`.
 public struct WorkerAssignment: Hashable, Sendable {
     /// True if the leader could not read the config topic as far as a member had. All workers then rejoin.
@@ -10,7 +37,7 @@ public struct WorkerAssignment: Hashable, Sendable {
     public var leaderURL: String
     /// The offset up to which a worker must have read the config topic before it starts a job.
     public var configOffset: Int64
-    /// The jobs that the worker receives in addition to those that it has.
+    /// The jobs that the worker receives in addition to those that it has. With `eager`, they replace those.
     public var added: [Job] = []
     public var revoked: [Job] = []
     /// The time after which the worker must rejoin, because the jobs of a lost worker are unassigned. Zero means never.
@@ -20,14 +47,16 @@ public struct WorkerAssignment: Hashable, Sendable {
         (self.leader, self.leaderURL, self.configOffset) = (leader, leaderURL, configOffset)
     }
 
-    public var bytes: SharedBytes {
+    /// Encodes the assignment. The protocol `eager` has no fields for `revoked` and `delay`.
+    public func bytes(for groupProtocol: GroupProtocol) -> SharedBytes {
         var writer = ByteWriter()
-        writer.int16(WorkerMetadata.protocolVersion)
+        writer.int16(groupProtocol.version)
         writer.int16(hasConfigMismatch ? 1 : 0)
         writer.shortString(leader)
         writer.shortString(leaderURL)
         writer.int64(configOffset)
         writer.jobs(added)
+        guard groupProtocol != .eager else { return writer.finish() }
         writer.jobs(revoked)
         writer.int32(Int32(clamping: delay.inMilliseconds))
         return writer.finish()
@@ -35,12 +64,13 @@ public struct WorkerAssignment: Hashable, Sendable {
 
     public init(_ bytes: SharedBytes) throws(DecodeError) {
         var reader = ByteReader(bytes)
-        try reader.skip(2)
+        let version = try reader.int16()
         hasConfigMismatch = try reader.int16() != 0
         leader = try reader.shortString()
         leaderURL = try reader.shortString()
         configOffset = try reader.int64()
         added = try reader.jobs()
+        guard version != GroupProtocol.eager.version else { return }
         revoked = try reader.jobs()
         delay = .milliseconds(max(0, try reader.int32()))
     }
@@ -48,10 +78,6 @@ public struct WorkerAssignment: Hashable, Sendable {
 
 /// The metadata with which a worker joins its group. It corresponds to Kafka's `ExtendedWorkerState`.
 public struct WorkerMetadata: Hashable, Sendable {
-    /// The cooperative protocol with signed requests (KIP-507), and its version.
-    public static let protocolName = "sessioned"
-    static let protocolVersion: Int16 = 2
-
     public var url: String
     public var configOffset: Int64
     /// The jobs that the worker has.
@@ -61,14 +87,16 @@ public struct WorkerMetadata: Hashable, Sendable {
         (self.url, self.configOffset, self.jobs) = (url, configOffset, jobs)
     }
 
-    public var bytes: SharedBytes {
-        var current = WorkerAssignment(leader: "", leaderURL: "", configOffset: configOffset)
-        current.added = jobs
-        let allocation = current.bytes
+    /// Encodes the metadata. The protocol `eager` has no field for `jobs`.
+    public func bytes(for groupProtocol: GroupProtocol) -> SharedBytes {
         var writer = ByteWriter()
-        writer.int16(Self.protocolVersion)
+        writer.int16(groupProtocol.version)
         writer.shortString(url)
         writer.int64(configOffset)
+        guard groupProtocol != .eager else { return writer.finish() }
+        var current = WorkerAssignment(leader: "", leaderURL: "", configOffset: configOffset)
+        current.added = jobs
+        let allocation = current.bytes(for: groupProtocol)
         writer.int32(Int32(allocation.count))
         writer.bytes(allocation)
         return writer.finish()
@@ -76,10 +104,10 @@ public struct WorkerMetadata: Hashable, Sendable {
 
     public init(_ bytes: SharedBytes) throws(DecodeError) {
         var reader = ByteReader(bytes)
-        try reader.skip(2)
+        let version = try reader.int16()
         url = try reader.shortString()
         configOffset = try reader.int64()
-        let size = try reader.int32()
+        let size = version == GroupProtocol.eager.version ? 0 : try reader.int32()
         jobs = size <= 0 ? [] : try WorkerAssignment(try reader.bytes(Int(size))).added
     }
 }

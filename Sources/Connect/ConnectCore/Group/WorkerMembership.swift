@@ -18,6 +18,8 @@ public struct WorkerMembership: Sendable {
         public var rebalanceTimeout = Duration.seconds(60)
         /// [`scheduled.rebalance.max.delay.ms`]
         public var lostWorkerDelay = Duration.zero
+        /// The newest protocol that the worker offers. [`connect.protocol`]
+        public var groupProtocol = GroupProtocol.sessioned
 
         public init(url: String) { self.url = url }
     }
@@ -58,12 +60,16 @@ public struct WorkerMembership: Sendable {
     public let configuration: Configuration
     public private(set) var memberID: Identifier = ""
     public private(set) var generation: Int32 = -1
+    /// The protocol that the coordinator selected for `generation`.
+    public private(set) var groupProtocol: GroupProtocol
     /// The jobs that this worker may run.
     public private(set) var jobs: Set<Job> = []
     /// The last assignment, or nil if there was none since the worker started or lost its membership.
     public private(set) var assignment: WorkerAssignment?
     public private(set) var coordinator: Endpoint?
     public private(set) var rebalanceCount = 0
+    /// The time at which the coordinator may have removed this member.
+    public private(set) var sessionEndsAt = Instant.distantFuture
     private var state = State.unjoined
     private var assignor: CooperativeAssignor
     private var isRejoinNeeded = false
@@ -72,12 +78,10 @@ public struct WorkerMembership: Sendable {
     private var isLookupInFlight = false
     private var nextHeartbeat = Instant.zero
     private var notBefore = Instant.zero
-    /// The time at which the coordinator may have removed this member.
-    private var sessionEndsAt = Instant.distantFuture
     private var effects: [Effect] = []
 
     public init(_ configuration: Configuration) {
-        self.configuration = configuration
+        (self.configuration, groupProtocol) = (configuration, configuration.groupProtocol)
         assignor = CooperativeAssignor(lostWorkerDelay: configuration.lostWorkerDelay)
     }
 
@@ -106,13 +110,15 @@ public struct WorkerMembership: Sendable {
 
     /// Handles a successful JoinGroup response. Only the leader receives `members`.
     public mutating func joined(
-        as id: Identifier, generation: Int32, members: [(id: Identifier, metadata: WorkerMetadata)],
-        now: Instant
+        as id: Identifier, generation: Int32, using selected: GroupProtocol,
+        members: [(id: Identifier, metadata: WorkerMetadata)], now: Instant
     ) {
-        (memberID, self.generation) = (id, generation)
+        (memberID, self.generation, groupProtocol) = (id, generation, selected)
         renewSession(now)
         state = members.isEmpty ? .assigning([]) : .readingConfig(members.sorted { $0.id < $1.id })
-        if members.isEmpty { assignor.reset() } else { effects.append(.readConfig) }
+        // Without a history, the assignor holds back no jobs, which an eager assignment could not express.
+        if members.isEmpty || selected == .eager { assignor.reset() }
+        if !members.isEmpty { effects.append(.readConfig) }
     }
 
     /// Handles the end of `readConfig`, whether or not it succeeded.
@@ -128,7 +134,7 @@ public struct WorkerMembership: Sendable {
         isRejoinNeeded = received.hasConfigMismatch || !received.revoked.isEmpty
         guard !received.hasConfigMismatch else { return notBefore = now + Self.retryBackoff }
         assignment = received
-        jobs.subtract(received.revoked)
+        if groupProtocol == .eager { jobs = [] } else { jobs.subtract(received.revoked) }
         jobs.formUnion(received.added)
         rejoinAt = received.delay > .zero ? now + received.delay : .distantFuture
     }
@@ -198,7 +204,9 @@ public struct WorkerMembership: Sendable {
         guard !isHeartbeatInFlight else { return }
         switch state {
         case .unjoined, .stable:
-            if !isStable, hasReleasedJobs {
+            if !isStable, groupProtocol == .eager, !jobs.isEmpty {
+                jobs = []
+            } else if !isStable, hasReleasedJobs {
                 (state, isRejoinNeeded) = (.joining, false)
                 nextHeartbeat = now + configuration.heartbeatInterval
                 let metadata = WorkerMetadata(
@@ -240,8 +248,9 @@ public struct WorkerMembership: Sendable {
         isLookupInFlight = true
     }
 
+    /// A response that waited while the process was suspended does not renew a session that has ended meanwhile.
     private mutating func renewSession(_ now: Instant) {
-        sessionEndsAt = now + configuration.sessionTimeout
+        if now < sessionEndsAt { sessionEndsAt = now + configuration.sessionTimeout }
     }
 
     private mutating func disconnect() {

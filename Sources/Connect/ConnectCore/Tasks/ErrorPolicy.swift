@@ -7,7 +7,7 @@ public struct ErrorPolicy: Hashable, Sendable {
         case retry(after: Duration)
         /// The record is reported and skipped.
         case skip
-        /// The record is reported, and the task fails.
+        /// The task fails.
         case fail
     }
 
@@ -34,8 +34,12 @@ public struct ErrorPolicy: Hashable, Sendable {
         return tolerates(error) ? .skip : .fail
     }
 
-    /// Returns whether a record with this error is skipped.
+    /// Returns whether a record with this error is skipped. A retriable error, such as the outage of a schema registry,
+    /// is never tolerated, because it would affect every record.
     public func tolerates(_ error: ConnectError) -> Bool {
-        toleratesAll && error.kind != .interrupted && error.kind != .fatal
+        switch error.kind {
+        case .data, .config, .failed: toleratesAll
+        case .retriable, .fatal, .interrupted: false
+        }
     }
 }

@@ -45,7 +45,7 @@ final class GroupDriver {
     private var rebalanceTimeout: Duration { cluster.membership.rebalanceTimeout + .seconds(5) }
 
     func advance(_ config: ClusterConfigState, hasReleasedJobs: Bool) {
-        let hadAssignment = membership.assignment != nil
+        let (hadAssignment, hadJobs) = (membership.assignment != nil, !membership.jobs.isEmpty)
         for effect in membership.advance(config, hasReleasedJobs: hasReleasedJobs, now: now) {
             switch effect {
             case .findCoordinator: findCoordinator()
@@ -56,6 +56,7 @@ final class GroupDriver {
             case .readConfig: readConfig()
             }
         }
+        if hadJobs, membership.jobs.isEmpty { onEvent() }
         guard hadAssignment, membership.assignment == nil else { return }
         log.warn(
             "groupSessionExpired",
@@ -88,11 +89,15 @@ final class GroupDriver {
 
     private func join(_ metadata: WorkerMetadata) {
         rebalanceStart = rebalanceStart ?? now
-        var offered = JoinGroupRequest.JoinGroupRequestProtocol()
-        (offered.name, offered.metadata) = (Identifier(WorkerMetadata.protocolName), metadata.bytes)
+        let offered = cluster.membership.groupProtocol.withFallbacks
         var request = JoinGroupRequest()
         (request.groupID, request.memberID) = (cluster.groupID, membership.memberID)
-        (request.protocolType, request.protocols) = (Self.protocolType, [offered])
+        request.protocolType = Self.protocolType
+        request.protocols = offered.map {
+            var entry = JoinGroupRequest.JoinGroupRequestProtocol()
+            (entry.name, entry.metadata) = (Identifier($0.wireName), metadata.bytes(for: $0))
+            return entry
+        }
         request.sessionTimeoutMs = Int32(clamping: cluster.membership.sessionTimeout.inMilliseconds)
         request.rebalanceTimeoutMs = Int32(
             clamping: cluster.membership.rebalanceTimeout.inMilliseconds)
@@ -100,11 +105,15 @@ final class GroupDriver {
             guard response.errorCode == .none else {
                 return fail("JoinGroup", response.errorCode, assignedID: response.memberID)
             }
+            guard
+                let selected = offered.first(where: { $0.wireName == response.protocolName?.text })
+            else { return fail("JoinGroup", .inconsistentGroupProtocol) }
             let members = try response.members.map { member throws(DecodeError) in
                 (id: member.memberID, metadata: try WorkerMetadata(member.metadata))
             }
             membership.joined(
-                as: response.memberID, generation: response.generationID, members: members, now: now
+                as: response.memberID, generation: response.generationID, using: selected,
+                members: members, now: now
             )
         }
     }
@@ -114,11 +123,12 @@ final class GroupDriver {
         (request.groupID, request.memberID) = (cluster.groupID, membership.memberID)
         request.generationID = membership.generation
         (request.protocolType, request.protocolName) = (
-            Self.protocolType, Identifier(WorkerMetadata.protocolName)
+            Self.protocolType, Identifier(membership.groupProtocol.wireName)
         )
         request.assignments = assignments.map {
             var entry = SyncGroupRequest.SyncGroupRequestAssignment()
-            (entry.memberID, entry.assignment) = ($0.memberID, $0.assignment.bytes)
+            entry.memberID = $0.memberID
+            entry.assignment = $0.assignment.bytes(for: membership.groupProtocol)
             return entry
         }
         send(request, within: rebalanceTimeout) { [self] response throws(DecodeError) in
@@ -132,6 +142,7 @@ final class GroupDriver {
                 "groupJoined",
                 [
                     "generation": membership.generation, "leader": assignment.leaderURL,
+                    "protocol": membership.groupProtocol.rawValue,
                     "added": assignment.added, "revoked": assignment.revoked,
                 ])
         }
@@ -160,8 +171,7 @@ final class GroupDriver {
 
     private func fail(_ api: String, _ code: ErrorCode, assignedID: Identifier = "") {
         let remedy =
-            "The group has consumers, or Kafka workers whose connect.protocol is not sessioned. "
-            + "Stop them, or restart those workers with connect.protocol=sessioned."
+            "The group has members that are not Connect workers. Use another group.id."
         connection.report(
             api, code: code, remedy: code == .inconsistentGroupProtocol ? remedy : nil)
         membership.requestFailed(code, assignedID: assignedID, now: now)

@@ -6,6 +6,9 @@ internal import Ports
 internal import TextFormats
 
 /// The signed requests that followers send to the leader (KIP-507).
+///
+/// The leader requires a signature with every group protocol, because these requests bypass authentication. Kafka's
+/// workers also sign with every protocol once the config topic has a key.
 extension Herder {
     /// Returns true if `handleInternal` serves the request. Its signature replaces other authentication.
     public static func isInternal(_ request: HTTPRequest) -> Bool {
@@ -76,7 +79,9 @@ extension Herder {
                 "The leader has no listener. Set dedicated.mode.enable.internal.rest=true on all nodes."
             return then(RequestError(500, message))
         }
-        guard let signature = config.sessionKey?.signature(of: body),
+        // With the older protocols, a leader of Kafka's writes no key and requires no signature.
+        let signature = config.sessionKey?.signature(of: body)
+        guard signature != nil || membership?.groupProtocol != .sessioned,
             let cluster = configuration.cluster
         else {
             return then(RequestError(503, "The leader has not written a session key yet."))
@@ -86,11 +91,13 @@ extension Herder {
             PercentEncoding.encode)
         var request = HTTPClientRequest(
             method: method, url: "\(base)\(path.joined(separator: "/"))?forward=false",
-            headers: [
-                HTTPHeaderField("Content-Type", "application/json"),
+            headers: [HTTPHeaderField("Content-Type", "application/json")], body: body)
+        if let signature {
+            request.headers += [
                 HTTPHeaderField(SessionKey.signatureHeader, signature.base64),
                 HTTPHeaderField(SessionKey.algorithmHeader, SessionKey.signatureAlgorithm),
-            ], body: body)
+            ]
+        }
         request.tls = cluster.tls
         let completion = LoopBound(then, on: runtime.loop)
         http.send(request) { result in

@@ -1,6 +1,6 @@
 public import Client
 public import ConnectCore
-internal import Model
+public import Model
 public import Ports
 public import Telemetry
 
@@ -28,6 +28,8 @@ public final class Herder {
     public private(set) var statuses = StatusTable()
     /// Called with a logger's name and level when a user changes the level on all workers (KIP-976).
     public var onLoggerLevel: (String, String) -> Void = { _, _ in }
+    /// Called with the time until which the group gives this worker's jobs to no other worker.
+    public var onSessionRenewed: (Instant) -> Void = { _ in }
 
     let runtime: ClientRuntime
     let http: any HTTPTransport
@@ -84,6 +86,9 @@ public final class Herder {
         guard case .running = phase else { return false }
         return group == nil || membership?.assignment != nil
     }
+
+    /// The error that describes the deletion of the config topic or the status topic, if one was deleted.
+    public var topicDeletion: ClientError? { configLog.deletion ?? statusLog.deletion }
 
     /// The jobs that this worker should run.
     public var assignedJobs: Set<Job> {
@@ -193,10 +198,14 @@ public final class Herder {
         }
         statuses.apply(record)
         guard case .job(let job, let status) = record else { return }
-        // A late write of the job's previous worker must not hide the current status.
+        // A late write of the job's previous worker must not hide the current status. When a group changes to the eager
+        // protocol, that worker releases the job in the current generation.
         let isStale =
-            status.map { $0.workerID != configuration.workerID && $0.generation < generation }
-            ?? true
+            status.map {
+                $0.workerID != configuration.workerID
+                    && ($0.generation < generation
+                        || ($0.generation == generation && $0.state == .unassigned))
+            } ?? true
         guard isStale else { return }
         supervisor.invalidateStatus(of: job)
         scheduleAdvance()
@@ -246,6 +255,9 @@ public final class Herder {
 
     private func advance() {
         if let timer = timer.take() { runtime.loop.cancelTimer(timer) }
+        if let membership, membership.assignment != nil {
+            onSessionRenewed(membership.sessionEndsAt)
+        }
         advanceLeaderOperations()
         switch phase {
         case .starting: break

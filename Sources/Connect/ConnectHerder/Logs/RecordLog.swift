@@ -5,6 +5,9 @@ public import ConnectCore
 public protocol RecordLog: AnyObject {
     typealias Completion = (ClientError?) -> Void
 
+    /// The error with which reads and writes fail because the log's topic was deleted, or nil if it was not.
+    var deletion: ClientError? { get }
+
     /// Passes all existing and future records to `receive`, with their offsets. `then` runs after the existing ones.
     func start(receive: @escaping (LogEntry, Int64) -> Void, then: @escaping Completion)
     /// Calls `then` once all records that were written before this call have been received.
@@ -22,6 +25,8 @@ public final class MemoryLog: RecordLog {
     private var endOffset: Int64 = 0
 
     public init() {}
+
+    public var deletion: ClientError? { nil }
 
     public func start(receive: @escaping (LogEntry, Int64) -> Void, then: @escaping Completion) {
         self.receive = receive

@@ -65,6 +65,13 @@ final class OffsetStore: Sendable {
         try opened.check("open the offsets topic \(name)", within: timeout, interruption)
     }
 
+    /// The error that describes the deletion of the topic, if it was deleted.
+    var topicDeletion: ClientError? {
+        guard case .topic(_, let topicLog) = backing else { return nil }
+        return topicLog.promise(of: ClientError?.self) { $1($0.deletion) }.wait(for: .seconds(10))
+            ?? nil
+    }
+
     func close() { if case .topic(_, let topicLog) = backing { topicLog.post { $0.close() } } }
 
     /// Returns a connector's offsets, including all that were written before this call.

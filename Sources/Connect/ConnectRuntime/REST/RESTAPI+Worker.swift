@@ -1,3 +1,4 @@
+internal import Client
 internal import ConnectAPI
 internal import ConnectCore
 internal import ConnectHerder
@@ -20,9 +21,15 @@ extension RESTAPI {
             ]))
     }
 
-    /// False also if the herder's event loop does not respond.
-    private var isReady: Bool {
-        herder.promise(of: Bool.self) { $1($0.isReady) }.wait(for: .seconds(10)) == true
+    /// The reason why a worker that has started cannot handle requests, or nil if it can.
+    private var healthProblem: String? {
+        let state = herder.promise(of: (isReady: Bool, deletion: ClientError?).self) {
+            $1(($0.isReady, $0.topicDeletion))
+        }.wait(for: .seconds(10))
+        guard let state, state.isReady else {
+            return "The worker is stopping, or has lost contact with its group coordinator."
+        }
+        return (state.deletion ?? worker.offsets.topicDeletion)?.description
     }
 
     /// Reports whether the worker can handle requests (KIP-1017).
@@ -30,13 +37,10 @@ extension RESTAPI {
         let (status, word, message) =
             if !hasStarted {
                 (503, "starting", "The worker is still starting.")
-            } else if isReady {
-                (200, "healthy", "The worker has started and is ready to handle requests.")
+            } else if let healthProblem {
+                (500, "unhealthy", healthProblem)
             } else {
-                (
-                    500, "unhealthy",
-                    "The worker is stopping, or has lost contact with its group coordinator."
-                )
+                (200, "healthy", "The worker has started and is ready to handle requests.")
             }
         return .json(
             JSONValue(["status": .string(word), "message": .string(message)]), status: status)
@@ -125,11 +129,22 @@ extension RESTAPI {
         return HTTPResponse(status: 204)
     }
 
-    /// Sets the level of all loggers whose names start with `namespace`, and returns their names.
+    /// The limits on the number of loggers and on the bytes of a name, beyond which a request creates no logger.
+    private static let loggersMax = (count: 1_000, nameLength: 1_000)
+
+    /// Sets the level of all loggers whose names start with `namespace`, and returns the names of those that changed.
+    /// As in Kafka, the namespace itself becomes a logger, so that a client can read back the level that it has set.
     func setLevel(_ level: LogLevel, of namespace: String) -> [String] {
-        let names = worker.logging.levels.map(\.name).filter {
-            namespace.lowercased() == Logging.root || $0.hasPrefix(namespace)
+        let isRoot = namespace.lowercased() == Logging.root
+        if !isRoot, worker.logging.levels.count < Self.loggersMax.count,
+            namespace.utf8.count <= Self.loggersMax.nameLength
+        {
+            _ = worker.logging.log(namespace)
         }
+        let matches = worker.logging.levels.filter {
+            isRoot || ($0.name != Logging.root && $0.name.hasPrefix(namespace))
+        }
+        let names = matches.filter { $0.level != level }.map(\.name)
         for name in names {
             worker.logging.setLevel(name, level)
             loggerChanges.withLock { $0[name] = SystemClock.wall() }

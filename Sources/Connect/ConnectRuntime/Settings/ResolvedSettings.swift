@@ -19,7 +19,13 @@ struct ResolvedSettings: Sendable {
         self.raw = raw
         let isProviderSetting: (String) -> Bool = { $0.hasPrefix("config.providers") }
         let variables = raw.filter { !isProviderSetting($0.key) && $0.value.contains("${") }
-        let providers = worker.filter { isProviderSetting($0.key) }
+        var providers = worker.filter { isProviderSetting($0.key) }
+        // Generated worker files list providers that only exist in Java. Such a provider fails only when it is used.
+        providers["config.providers"] = providers["config.providers"]?.split(separator: ",")
+            .filter { name in
+                variables.values.contains { $0.contains("${\(name.trimmedAsInJava):") }
+            }
+            .joined(separator: ",")
         func resolve(_ settings: JobSettings) throws(ConnectError) -> JobSettings {
             do {
                 let input = Properties(settings.merging(providers) { $1 })

@@ -1,13 +1,10 @@
 package import ConnectAPI
+internal import ConnectCore
 
 /// The table of a worker's settings. Names and defaults are Kafka's, except where `docs/connect.md` lists a difference.
 package enum WorkerSetting {
     enum ExactlyOnceSupport: String, CaseIterable {
         case disabled, preparing, enabled
-    }
-
-    enum GroupProtocol: String, CaseIterable {
-        case eager, compatible, sessioned
     }
 
     private static let jsonConverter = "org.apache.kafka.connect.json.JsonConverter"
@@ -54,6 +51,9 @@ package enum WorkerSetting {
     static let restartAttempts = ConfigKey.int(
         "task.restart.max.attempts", default: -1, in: -1...Int(Int32.max),
         "The maximum number of consecutive restarts. -1 means no limit, and 0 disables restarts.")
+    static let tasksLimit = ConfigKey.int(
+        "connector.tasks.limit", default: 500, in: 1...ConfigRecord.tasksMax,
+        "The number of tasks above which a connector fails, whatever its tasks.max.")
     static let tracksTopics = ConfigKey.boolean(
         "topic.tracking.enable", default: true,
         "Whether the worker records the topics that each connector uses.")
@@ -164,7 +164,7 @@ package enum WorkerSetting {
     ).require("Only HmacSHA256 is available.") { $0 == "HmacSHA256" }
     static let groupProtocol = ConfigKey<GroupProtocol>.choice(
         "connect.protocol", default: .sessioned,
-        "The worker always uses sessioned, and logs a warning if this setting has another value.")
+        "The newest rebalance protocol that the worker offers to its group.")
     static let exactlyOnce = ConfigKey<ExactlyOnceSupport>.choice(
         "exactly.once.source.support", default: .disabled,
         "Whether source tasks write in transactions (KIP-618).")
@@ -173,7 +173,8 @@ package enum WorkerSetting {
     package static let common: ConfigDefinition = [
         bootstrapServers, keyConverter, valueConverter, headerConverter, flushInterval,
         flushTimeout, shutdownTimeout,
-        restartBackoff, restartBackoffMax, restartAttempts, tracksTopics, allowsTopicReset,
+        restartBackoff, restartBackoffMax, restartAttempts, tasksLimit, tracksTopics,
+        allowsTopicReset,
         createsTopics,
         overridePolicy, overrideAllowlist, listeners, adminListeners, advertisedHost,
         advertisedPort, advertisedScheme,

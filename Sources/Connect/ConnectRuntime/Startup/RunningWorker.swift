@@ -48,7 +48,7 @@ final class RunningWorker: Sendable {
         let handler = try RESTFrontend(api, http: http)
         frontend.resolve(handler)
         if !handler.requiresAuthentication,
-            bound.listeners.contains(where: { !Self.isLoopback($0.host) })
+            bound.listeners.contains(where: { !RESTListener.isLoopback($0.host) })
         {
             log.warn(
                 "restAPIUnauthenticated",
@@ -88,16 +88,13 @@ final class RunningWorker: Sendable {
         let herder = Herder(
             herderConfiguration, runner: runner, runtime: runtime, http: http, log: log)
         runner.herder = herder
+        herder.onSessionRenewed = worker.session.renew(until:)
         api = RESTAPI(
             worker, herder: LoopBound(herder, on: runtime.loop), version: ConnectWorker.kafkaVersion
         )
         herder.onLoggerLevel = { [weak api] name, text in
             if let level = LogLevel(name: text) { _ = api?.setLevel(level, of: name) }
         }
-    }
-
-    private static func isLoopback(_ host: String) -> Bool {
-        host == "localhost" || host == "::1" || host.hasPrefix("127.")
     }
 
     /// Starts a server for each listener. Returns them, and the regular listeners with their actual ports.

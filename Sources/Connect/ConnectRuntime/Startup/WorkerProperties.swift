@@ -47,19 +47,29 @@ struct WorkerProperties {
                 "The setting \(name) is unknown and has no effect."
                     + (near.map { " Did you mean \($0)?" } ?? ""))
         }
-        if isDistributed, config[WorkerSetting.groupProtocol] != .sessioned {
-            warnings.append(
-                "connect.protocol is \(config[WorkerSetting.groupProtocol].rawValue), but this worker always uses "
-                    + "sessioned. It cannot join a group while Kafka workers with that setting are in it."
-            )
-        }
-        self.warnings = warnings
+        self.warnings = warnings + Self.deploymentWarnings(config)
         if isDistributed,
             config[WorkerSetting.heartbeatInterval] >= config[WorkerSetting.sessionTimeout]
         {
             throw ConnectError(
                 .config, "heartbeat.interval.ms must be less than session.timeout.ms.")
         }
+    }
+
+    /// Returns warnings about settings that work in Kafka, and that would cause a failure only after the start.
+    private static func deploymentWarnings(_ config: Config) -> [String] {
+        var warnings: [String] = []
+        let host = config[WorkerSetting.advertisedHost]
+        if config.properties["listeners"] == nil, !host.isEmpty, !RESTListener.isLoopback(host) {
+            warnings.append(
+                "The worker advertises \(host), but listens only on 127.0.0.1, so other hosts cannot reach it. "
+                    + "Set listeners=http://:8083 to listen on all interfaces.")
+        }
+        let providers = config.properties.filter { $0.key.hasPrefix("config.providers") }
+        do { _ = try ConfigVariableResolver.resolve(Properties(providers)) } catch {
+            warnings.append("Connectors that use this config provider will fail. \(error)")
+        }
+        return warnings
     }
 
     /// Returns the TLS settings of the REST API. As in Kafka, settings with the first of `prefixes` that is in use
@@ -133,6 +143,7 @@ struct WorkerProperties {
         membership.heartbeatInterval = config[WorkerSetting.heartbeatInterval]
         membership.rebalanceTimeout = config[WorkerSetting.rebalanceTimeout]
         membership.lostWorkerDelay = config[WorkerSetting.lostWorkerDelay]
+        membership.groupProtocol = config[WorkerSetting.groupProtocol]
         var cluster = HerderConfiguration.Cluster(
             groupID: Identifier(config[WorkerSetting.groupID]), client: client,
             membership: membership,

@@ -37,11 +37,20 @@ struct ConnectorRun {
     private func tasks(of connector: any Connector) throws(ConnectError) -> [JobSettings] {
         let (setup, tasksMax) = (services.setup, services.setup.config[ConnectorSetting.tasksMax])
         let tasks = try connector.taskConfigs(maxTasks: tasksMax)
-        let limit =
-            setup.config[ConnectorSetting.enforcesTasksMax] ? tasksMax : ConfigRecord.tasksMax
+        let limit = services.worker.config[WorkerSetting.tasksLimit]
         guard tasks.count <= limit else {
             throw ConnectError(
-                .config, "The connector generated \(tasks.count) tasks, but the limit is \(limit).",
+                .config,
+                "The connector generated \(tasks.count) tasks, but this worker allows \(limit) for one connector, "
+                    + "because each task needs a thread and several connections.",
+                remedy:
+                    "Lower tasks.max, or raise the workers' setting \(WorkerSetting.tasksLimit.name)."
+            )
+        }
+        guard tasks.count <= tasksMax || !setup.config[ConnectorSetting.enforcesTasksMax] else {
+            throw ConnectError(
+                .config,
+                "The connector generated \(tasks.count) tasks, but the limit is \(tasksMax).",
                 remedy: "Increase tasks.max.")
         }
         var additions = ["task.class": type(of: connector).taskClassName]

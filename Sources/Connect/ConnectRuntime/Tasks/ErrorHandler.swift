@@ -67,6 +67,7 @@ final class ErrorHandler {
                 }
                 retries += 1
                 services.count(.retries)
+                services.showRetry(failure.error)
                 try services.sleep(for: delay)
             }
         }
@@ -82,7 +83,8 @@ final class ErrorHandler {
         case .source(let topic): place = "a record for topic \(topic)"
         case .sink(let record):
             place = "the record at offset \(record.offset.rawValue) of \(record.partition)"
-            try writeDeadLetter(record, failure)
+            // After a retriable error, the restarted task processes the record again.
+            if !failure.error.isRetriable { try writeDeadLetter(record, failure) }
         }
         let step = "\(failure.stage.rawValue) (\(failure.className))"
         if config[ConnectorSetting.logsErrors] {
@@ -92,12 +94,13 @@ final class ErrorHandler {
                 "recordFailed", ["stage": step, "record": record, "cause": failure.error])
         }
         guard policy.tolerates(failure.error) else {
-            // A restart would fail on the same record, and write it to the dead-letter topic again.
+            let remedy =
+                "Correct the record or the configuration, or set errors.tolerance=all to skip such records."
+            // After a data error, a restart would fail on the same record, and write another dead letter.
             throw ConnectError(
                 failure.error.kind == .data ? .fatal : failure.error.kind,
                 "\(step) failed for \(place): \(failure.error)",
-                remedy:
-                    "Correct the record or the configuration, or set errors.tolerance=all to skip such records."
+                remedy: failure.error.isRetriable || failure.error.kind == .fatal ? nil : remedy
             )
         }
         services.count(.skipped)

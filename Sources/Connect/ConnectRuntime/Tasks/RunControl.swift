@@ -20,13 +20,15 @@ final class RunControl: Sendable {
     let herder: LoopBound<Herder>
     let interruption = Interruption()
     private let metrics: WorkerMetrics
+    private let session: GroupSession
     private let state: ConditionMonitor<State>
 
     init(
         _ id: RunID, _ spec: JobSpec, isPaused: Bool, herder: LoopBound<Herder>,
-        metrics: WorkerMetrics
+        metrics: WorkerMetrics, session: GroupSession
     ) {
         (self.id, self.spec, self.herder, self.metrics) = (id, spec, herder, metrics)
+        self.session = session
         state = ConditionMonitor(State(isPaused: isPaused))
     }
 
@@ -47,7 +49,15 @@ final class RunControl: Sendable {
 
     // MARK: The run's side
 
-    var isAbandoned: Bool { state.withLock { $0.isAbandoned } }
+    var isAbandoned: Bool { state.withLock { $0.isAbandoned } || session.isPastShutdownTimeout }
+
+    /// Returns if the worker is still a member of its group. Otherwise it throws once the herder has stopped the run.
+    func checkGroupSession() throws(ConnectError) {
+        while session.hasEnded {
+            try interruption.check()
+            _ = Promise<Bool>().wait(for: .milliseconds(100), interruption)
+        }
+    }
 
     /// Returns whether the run must pause, and confirms any change to the herder. Call it between batches.
     func confirmPauseState() -> Bool {

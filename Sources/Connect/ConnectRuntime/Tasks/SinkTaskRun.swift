@@ -159,6 +159,7 @@ final class SinkTaskRun {
 
     private func put(_ task: any SinkTask) throws(ConnectError) {
         if context.batch.isEmpty { try convertNextBatch() }
+        try control.checkGroupSession()
         let start = services.uptime
         do { try task.put(converted) } catch {
             guard error.isRetriable else { throw error }
@@ -255,7 +256,7 @@ final class SinkTaskRun {
     {
         var current: [SinkPartition: Int64] = [:]
         for partition in partitions { current[partition] = positions[partition]?.consumed }
-        guard !current.isEmpty else { return }
+        guard !current.isEmpty, !control.isAbandoned else { return }
         let start = SystemClock.monotonic()
         let safe: [SinkPartition: Int64]
         do { safe = try task.preCommit(current) } catch {

@@ -177,6 +177,7 @@ final class SourceTaskRun {
     {
         var rest = records
         while !rest.isEmpty {
+            try control.checkGroupSession()
             try submitPrefix(of: &rest, task)
             // A stopping task submits the rest at once, because the poll's offset may be on its last record.
             while !rest.isEmpty, !control.interruption.isRequested,

@@ -35,7 +35,7 @@ final class ThreadRunner: JobRunner {
         guard let herder else { return }
         let control = RunControl(
             run, spec, isPaused: isPaused, herder: LoopBound(herder, on: loop),
-            metrics: worker.metrics)
+            metrics: worker.metrics, session: worker.session)
         let runner = LoopBound(self, on: loop)
         runs[run] = control
         scheduleActivityReport()

@@ -17,6 +17,7 @@ final class Worker: Sendable {
     /// The settings of distributed mode, or nil for a standalone worker.
     let cluster: HerderConfiguration.Cluster?
     let offsets: OffsetStore
+    let session: GroupSession
     let metrics = WorkerMetrics()
     let pluginMetrics = PluginMetrics()
     /// The event loops of the tasks' clients. The herder has another one, so that busy tasks cannot delay heartbeats.
@@ -30,6 +31,7 @@ final class Worker: Sendable {
     ) {
         (self.config, self.plugins, self.logging) = (config, plugins, logging)
         (self.cluster, self.offsets, self.clientThreads) = (cluster, offsets, clientThreads)
+        session = GroupSession(shutdownTimeout: config[WorkerSetting.shutdownTimeout])
         log = logging.log("org.apache.kafka.connect.runtime.Worker")
     }
 

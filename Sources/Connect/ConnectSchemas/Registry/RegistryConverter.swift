@@ -114,6 +114,11 @@ extension ConnectError {
             self.init(
                 .fatal, error.description,
                 remedy: "Check the converter's credentials and their ACLs.")
+        // A proxy without a backend responds with a plain HTTP status such as 404. The registry's own code is 40403.
+        case .rejected(let code) where code == 404 || (500..<600).contains(code):
+            self.init(
+                .retriable, error.description,
+                remedy: "Check schema.registry.url, and that the registry is running.")
         case .invalidConfiguration, .invalidResponse: self.init(.fatal, error.description)
         case .rejected, .invalidSchema, .invalidPayload: self.init(.data, error.description)
         }
