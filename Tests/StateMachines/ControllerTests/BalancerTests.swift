@@ -78,6 +78,44 @@ struct BalancerTests {
         #expect(summary == "[1, 2, 3] - -")
     }
 
+    @Test
+    mutating func `a withdrawn drain is reverted although another replica's broker is drained`()
+        throws
+    {
+        try cluster.create("t", [[1, 2]])
+        set(BalancerRequests.Key.drain, "1")
+        try run()
+        set(BalancerRequests.Key.drain, "2")
+        try run()
+        #expect(cluster.partition("t")?.removingReplicas == [2])
+    }
+
+    @Test mutating func `a move that replaces a drained and a dead broker has a step for each`()
+        throws
+    {
+        try cluster.create("t", [[1, 2]])
+        alive = [1, 3, 4]
+        try run(seconds: 15)
+        set("balancer.enable", "true")
+        set(BalancerRequests.Key.drain, "1")
+        var reasons: [PartitionMove.Reason] = []
+        for _ in 0..<3 {
+            try run()
+            reasons += state.moves.map(\.reason)
+            try catchUp()
+        }
+        #expect(reasons == [.rebuild, .drain] && cluster.partition("t")?.isr.sorted() == [3, 4])
+    }
+
+    @Test mutating func `a lower replication factor cancels the copy for a higher one`() throws {
+        let id = try cluster.create("t", [[1, 2]])
+        set(BalancerRequests.Key.replicationFactors, "\(id):4")
+        try run()
+        set(BalancerRequests.Key.replicationFactors, "\(id):2")
+        try run()
+        #expect(summary == "[1, 2] - -")
+    }
+
     @Test mutating func `an operator's throttles are kept`() throws {
         try cluster.create("t", [[1, 2, 3]])
         set(Self.rate, "5000")

@@ -34,7 +34,10 @@ extension Placement {
     private func reasonToSkip(_ index: Int) -> BalancingObstacle.Cause? {
         let (partition, factor) = (layout.partitions[index], partitions[index].factor)
         if partition.isReassigning { return .reassignmentInProgress }
-        if partition.leader == nil { return .noLeader }
+        if partition.leader == nil {
+            return partition.replicas.count == 1
+                ? .onlyReplicaOffline(partition.replicas[0]) : .noLeader
+        }
         if factor < partition.replicas.count, factor < partition.minInSyncReplicas {
             return .belowMinInSyncReplicas(factor: factor, minimum: partition.minInSyncReplicas)
         }

@@ -74,6 +74,8 @@ public struct BalancingObstacle: Equatable, Sendable, CustomStringConvertible {
         case noDiskSpace
         case belowMinInSyncReplicas(factor: Int, minimum: Int)
         case noLeader
+        /// The partition has one replica, which is offline. No other broker has its records.
+        case onlyReplicaOffline(BrokerID)
         case brokerOffline(BrokerID)
         case reassignmentInProgress
     }
@@ -87,7 +89,8 @@ public struct BalancingObstacle: Equatable, Sendable, CustomStringConvertible {
     /// True if the obstacle can disappear without an operator's action.
     public var isTransient: Bool {
         switch cause {
-        case .tooFewBrokers, .noDiskSpace, .belowMinInSyncReplicas, .noLeader: false
+        case .tooFewBrokers, .noDiskSpace, .belowMinInSyncReplicas, .noLeader, .onlyReplicaOffline:
+            false
         case .brokerOffline, .reassignmentInProgress: true
         }
     }
@@ -98,7 +101,8 @@ public struct BalancingObstacle: Equatable, Sendable, CustomStringConvertible {
         return switch cause {
         case .tooFewBrokers(let needed, let available):
             "Partition \(subject) needs \(needed) brokers, but only \(available) can hold its "
-                + "replicas. Add a broker or choose a lower replication factor."
+                + "replicas. Add a broker, or choose a lower replication factor with topics --alter "
+                + "--replication-factor."
         case .noDiskSpace:
             "No broker has enough free disk space for partition \(subject). Add disks or brokers."
         case .belowMinInSyncReplicas(let factor, let minimum):
@@ -106,11 +110,16 @@ public struct BalancingObstacle: Equatable, Sendable, CustomStringConvertible {
                 + "\(partition.topic). Lower min.insync.replicas first."
         case .noLeader:
             "Partition \(subject) has no leader to copy from. Start one of its replicas."
+        case .onlyReplicaOffline(let broker):
+            "The only replica of partition \(subject) is offline on broker \(broker.rawValue). Start "
+                + "that broker, so that the replica can be copied. If its data is lost, delete the topic, or "
+                + "recreate the partition empty: assign it to a running broker with reassign-partitions, then "
+                + "run leader-election --election-type unclean."
         case .brokerOffline(let broker):
             "Broker \(broker.rawValue) is offline, and the placement of partition \(subject) "
                 + "depends on it. Start the broker, or decommission it if it will not return."
         case .reassignmentInProgress:
-            "Partition \(subject) is being reassigned. Wait for the reassignment or cancel it."
+            "Partition \(subject) is being reassigned. It is planned again when that reassignment ends."
         }
     }
 }

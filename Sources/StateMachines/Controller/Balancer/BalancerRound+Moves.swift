@@ -54,8 +54,12 @@ extension BalancerRound {
         }
         guard !isFutile else { return false }
         return switch move.reason {
-        case .drain: move.from.contains(where: requests.drainedBrokers.contains)
-        case .replicationFactor: requests.replicationFactors[move.key.topicID] != nil
+        case .drain: move.removedReplicas.contains(where: requests.drainedBrokers.contains)
+        // The step must not add a replica that a newer request, for a lower factor, would remove again.
+        case .replicationFactor:
+            requests.replicationFactors[move.key.topicID].map {
+                move.to.count <= max($0, move.from.count)
+            } ?? false
         case .rebuild: settings.isSelfBalancing
         case .balance: settings.isSelfBalancing || requests.rebalanceID != nil
         }
@@ -112,11 +116,16 @@ extension BalancerRound {
     /// one that replaces a replica that is out of sync.
     private func nextStep(of move: PartitionMove, isr: [BrokerID]) -> PartitionMove {
         let (added, removed) = (move.addedReplicas, move.removedReplicas)
-        guard added.count > 1 || added.count == 1 && removed.count > 1 else { return move }
+        let isLast = added.isEmpty || added.count == 1 && removed.count <= 1
         let candidates =
-            removed.isEmpty
-            ? added.map { move.from + [$0] }
-            : removed.flatMap { old in added.map { new in move.from.map { $0 == old ? new : $0 } } }
+            if isLast {
+                [move.to]
+            } else if removed.isEmpty {
+                added.map { move.from + [$0] }
+            } else {
+                removed.flatMap { old in added.map { new in move.from.map { $0 == old ? new : $0 } }
+                }
+            }
         func rank(_ replicas: [BrokerID]) -> (racks: Int, inSync: Int) {
             (
                 Set(replicas.map { draft.image.broker($0)?.rack }).count,
@@ -125,7 +134,18 @@ extension BalancerRound {
         }
         let target = candidates.max { rank($0) < rank($1) } ?? move.to
         return PartitionMove(
-            move.key, reason: move.reason, from: move.from, to: target, bytes: move.bytes)
+            move.key, reason: reason(ofStepTo: target, in: move), from: move.from, to: target,
+            bytes: move.bytes)
+    }
+
+    /// Returns the goal that one step serves. The move of a drain can also replace a replica on a broker that is not
+    /// drained, and that step does not depend on the drain.
+    private func reason(ofStepTo target: [BrokerID], in move: PartitionMove) -> PartitionMove.Reason
+    {
+        let removed = move.from.filter { !target.contains($0) }
+        guard move.reason == .drain, !removed.contains(where: requests.drainedBrokers.contains)
+        else { return move.reason }
+        return removed.contains { inputs.liveness(of: $0) == .dead } ? .rebuild : .balance
     }
 
     private func isSafe(_ step: PartitionMove, for partition: PartitionImage, in topic: Identifier)

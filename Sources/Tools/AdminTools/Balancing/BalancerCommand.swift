@@ -130,13 +130,8 @@ struct BalancerCommand {
                 "The active controller does not run Martlet, so the moves in progress continue and stay throttled."
             ])
         }
-        let waits = hasBalancer && !changes.isEmpty && !arguments.has("no-wait")
-        // The balancer reverts the moves in progress and removes their throttles.
-        for _ in 0..<Self.stalledPollsMax.silent where waits {
-            await client.admin.sleep(for: Self.pollInterval)
-            configs = try await client.read()
-            guard operation.cancelChanges(configs.requests).isEmpty else { continue }
-            if isSettled(operation) || configs.state?.isSelfBalancing == true { break }
+        if hasBalancer, !changes.isEmpty, !arguments.has("no-wait") {
+            try await waitUntilReverted(operation)
         }
         if arguments.isJSON {
             return output.json(["status": changes.isEmpty ? "notRequested" : "cancelled"])
@@ -179,6 +174,21 @@ extension BalancerCommand {
         }
     }
 
+    /// Waits until the balancer has reverted the moves of a cancelled operation and removed their throttles.
+    private mutating func waitUntilReverted(_ operation: BalancerOperation)
+        async throws(ToolFailure)
+    {
+        for _ in 0..<Self.stalledPollsMax.silent {
+            await client.admin.sleep(for: Self.pollInterval)
+            configs = try await client.read()
+            guard operation.cancelChanges(configs.requests).isEmpty else { continue }
+            if isSettled(operation) || configs.state?.isSelfBalancing == true { return }
+        }
+        throw .failed(
+            "The request for the \(operation.name) is withdrawn, but the controller has not reverted "
+                + "its moves yet. Run cluster balancer-status to see them.")
+    }
+
     private func checkIsProgressing(
         _ operation: BalancerOperation, _ state: BalancerState, stalledPolls: Int
     ) throws(ToolFailure) {
@@ -211,9 +221,11 @@ extension BalancerCommand {
         case .rebalance(let id): return configs.state?.completedRebalance == id
         case .replicationFactor(let ids, let factor):
             guard !isRequested else { return false }
-            let partitions = try await client.topics().filter { ids.contains($0.id) }.flatMap(
-                \.partitions)
-            return partitions.allSatisfy { $0.replicas.count == factor }
+            let topics = try await client.topics().filter { ids.contains($0.id) }
+            guard !topics.isEmpty else {
+                throw .failed("The topic was deleted during the \(operation.name).")
+            }
+            return topics.flatMap(\.partitions).allSatisfy { $0.replicas.count == factor }
         case .drain(let brokers), .decommission(let brokers):
             let partitions = try await client.topics().lazy.flatMap(\.partitions)
             guard partitions.allSatisfy({ brokers.isDisjoint(with: $0.replicas) }) else {

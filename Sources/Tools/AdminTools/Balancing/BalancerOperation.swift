@@ -74,7 +74,7 @@ enum BalancerOperation {
     func includes(_ move: PartitionMove) -> Bool {
         switch self {
         case .drain(let brokers), .decommission(let brokers):
-            move.reason == .drain && move.from.contains(where: brokers.contains)
+            move.reason == .drain && move.removedReplicas.contains(where: brokers.contains)
         case .rebalance: move.reason == .balance
         case .replicationFactor(let topics, _):
             move.reason == .replicationFactor && topics.contains(move.key.topicID)

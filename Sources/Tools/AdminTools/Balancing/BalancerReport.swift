@@ -55,7 +55,8 @@ enum BalancerReport {
         return [
             "Warning: min.insync.replicas exceeds the replication factor of \(count(affected.count, "partition")), "
                 + "such as \(first.name). Writes with acks=all are rejected while such a partition gains a replica. "
-                + "To avoid that, lower min.insync.replicas of its topic."
+                + "To avoid that, run martlet configs --alter --topic \(first.name.topic) --add-config "
+                + "min.insync.replicas=\(first.replicas.count), and likewise for other such topics."
         ]
     }
 
