@@ -114,6 +114,15 @@ class OnACluster(unittest.TestCase):
             self.tool("configs", "--describe", "--entity-type", "users", check=True).stdout,
             "SCRAM credential configs for user-principal 'ann' are SCRAM-SHA-256=iterations=8192\n")
 
+    def test_configs_tool_accepts_a_misspelled_broker_setting_with_a_warning(self):
+        alter = "configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--broker-defaults"
+        for change in ("--add-config", "log.retenion.ms=1,num.io.threads=8"), ("--delete-config", "log.retenion.ms"):
+            done = run(*alter, *change)
+            self.assertEqual(done.stdout, "Completed updating default config for brokers in the cluster.\n")
+            self.assertEqual(done.stderr, "warning: log.retenion.ms is not a known broker setting, so Martlet ignores "
+                                          "it (did you mean log.retention.ms?).\n")
+        self.assertEqual(run(*alter, "--delete-config", "num.io.threads").stderr, "")
+
     def test_connection_creation_rate_quota_limits_connections_per_ip(self):
         self.tool("configs", "--alter", "--ip", "127.0.0.2", "--add-config", "connection_creation_rate=3", check=True)
         counts = {"127.0.0.2": 0, "127.0.0.3": 0}

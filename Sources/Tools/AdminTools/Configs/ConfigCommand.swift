@@ -298,10 +298,21 @@ package enum ConfigCommand: Tool {
         try await mapClientError { () async throws(ClientError) in
             try await admin.alterConfigs(of: ConfigResource(entity.kind, Identifier(name)), changes)
         }
+        if entity.kind == .broker {
+            host.output.diagnostic(changes.compactMap { warning(aboutBrokerConfig: $0.key) })
+        }
         host.output.line(
             name.isEmpty
                 ? "Completed updating default config for \(entity.plural) in the cluster."
                 : "Completed updating config for \(entity.singular) \(name).")
+    }
+
+    /// Returns a warning if `name` is not a broker setting. Like Kafka, the cluster accepts any name, because a plugin
+    /// may define it.
+    private static func warning(aboutBrokerConfig name: String) -> String? {
+        guard case .unknown(let hint) = Settings.classify(name) else { return nil }
+        return "warning: \(name) is not a known broker setting, so Martlet ignores it"
+            + (hint.map { " (\($0))" } ?? "") + "."
     }
 
     private static func changes(
