@@ -546,7 +546,7 @@ let tools: [Target] = [
             "Bytes", "Model", "Ports", "TextFormats", "Wire", "WireMessages", "Configuration",
             "Metadata", "LogStorage", "Platform", "Networking", "Client", "ClientAdmin",
             "ClientSetup", "Diagnostics", "ToolIO", "ToolKit", "StorageTools", "RegistryServer",
-            "Telemetry",
+            "Telemetry", "Balancing",
         ], optimize: .buildTime),
     module(
         "ConnectTools", in: "Tools",
@@ -717,7 +717,7 @@ let unitTests: [Target] = [
             "Controller", "Replication", "Shares", "ShareState", "Security", "LogStorage",
             "ServerCore", "KRaftServer", "LogManager", "RequestPipeline", "Replicas",
             "Coordinators", "ShareDelivery", "ClusterMembership", "RequestDispatch", "KafkaAPIs",
-            "Broker", "TestSupport",
+            "NodeMetrics", "Broker", "TestSupport",
         ]),
     tests(
         "ToolsTests", in: "Tools",

@@ -17,13 +17,6 @@ internal import Telemetry
 package final class MetricsCollector {
     /// The time for which a scrape waits for the data loops.
     static let shardTimeout = Duration.seconds(1)
-    /// A collection is reused for this multiple of its own duration, up to `reuseMax`. This limits the load that
-    /// back-to-back scrapes of a large cluster put on the data loops.
-    private static let reuseFactor = 4
-    private static let reuseMax = Duration.seconds(2)
-    /// The size in bytes from which the rendered page is reused too. A smaller page gets current counters each time.
-    /// Rendering a large page for each of many scrapes would delay the probes, which share the collector's loop.
-    private static let reusedPageSizeMin = 1 << 20
 
     private let node: Node
     private let shards: [LoopBound<Shard>]
@@ -35,7 +28,7 @@ package final class MetricsCollector {
     private var busyShards: Set<Int> = []
     /// The scrapes that wait for the running collection. The HTTP server's connection limit bounds their number.
     private var waiting: [(SharedBytes) -> Void] = []
-    private var reusable: (page: () -> SharedBytes, expiry: Instant)?
+    private var cache = ScrapeCache()
 
     package init(
         node: Node, shards: [LoopBound<Shard>], storage: BrokerStorage, on loop: any EventLoop
@@ -50,7 +43,7 @@ package final class MetricsCollector {
 
     /// Calls `done` on the collector's loop with all metrics of the node, in the Prometheus text format.
     package func scrape(_ done: @escaping (SharedBytes) -> Void) {
-        if let reusable, loop.now < reusable.expiry { return done(reusable.page()) }
+        if let page = cache.page(at: loop.now, render: render) { return done(page) }
         waiting.append(done)
         guard waiting.count == 1 else { return }
         let began = loop.clock
@@ -100,16 +93,8 @@ package final class MetricsCollector {
 
     private func finish(_ samples: [MetricSample], began: Instant) {
         let page = render(samples)
-        let now = loop.clock
-        let expiry = now + min((now - began) * Self.reuseFactor, Self.reuseMax)
-        if page.count >= Self.reusedPageSizeMin {
-            reusable = ({ page }, expiry)
-        } else {
-            reusable = ({ [unowned self] in render(samples) }, expiry)
-        }
-        loop.scheduleTimer(at: expiry) { [weak self] in
-            if self?.reusable?.expiry == expiry { self?.reusable = nil }
-        }
+        let expiry = cache.store(samples, page: page, began: began, now: loop.clock)
+        loop.scheduleTimer(at: expiry) { [weak self] in self?.cache.evict(expiringAt: expiry) }
         let scrapes = waiting
         waiting = []
         for done in scrapes { done(page) }
