@@ -1,8 +1,10 @@
 """Tests drain, decommission, rebalance, replication factor changes and self-balancing on real processes."""
 
 import collections
+import concurrent.futures
 import json
 import os
+import re
 import subprocess
 import time
 import unittest
@@ -117,6 +119,53 @@ class ReplicationFactor(BalancerTest):
         self.assert_no_throttles()
 
 
+class SingleReplicas(BalancerTest):
+    def test_a_running_broker_is_decommissioned_and_status_shows_each_stage(self):
+        self.begin(4)
+        self.create("solo", [(4,)])
+        self.create("pair", [(4, 1)])
+        for topic in "solo", "pair":
+            self.fill(topic, [0], 3)
+        started = self.tool("cluster", "decommission", "--id", "4", "--throttle", "1024", "--no-wait").stdout
+
+        def status():
+            return self.tool("status", check=False)
+        # With min.insync.replicas=2, the second replica of solo-0 must be in sync from the moment that it is added.
+        self.wait_until("the cause is named", lambda: "wait until the reassignment has copied" in status().stdout)
+        self.tool(*re.search(r"run martlet (configs .*?),", started)[1].split())
+        self.wait_until("the cluster is healthy", lambda: status().returncode == 0)
+        self.assertRegex(status().stdout, r"(?s)\n4 \S* +\S+ +up, draining .* 0 under-replicated.* 2 reassigning")
+        self.fill("solo", [0], 1)
+
+        self.assertIn("Stop it now", self.tool("cluster", "decommission", "--id", "4", "--throttle", "-1").stdout)
+        self.wait_until("broker 4 is drained", lambda: "up, drained" in status().stdout)
+        self.assertEqual([node["isDrained"] for node in self.json("status")["nodes"]], [False, False, False, True])
+        self.assertEqual(self.tool("get-offsets", "--topic", "solo").stdout, "solo:0:40\n")
+
+    def test_a_dead_broker_is_decommissioned_after_its_lost_partitions_are_deleted_or_recreated(self):
+        self.begin(4)
+        self.create("kept", [(4,), (1,)])
+        self.create("scratch", [(4,)])
+        self.fill("kept", [0, 1], 1)
+        self.cluster.nodes[4].kill()
+        self.wait_until("broker 4 is fenced", lambda: not self.partitions("kept")[0]["isr"])
+        self.assertRegex(self.rejection("cluster", "decommission", "--id", "4"),
+                         r"The only replica of partition \S+ \(and 1 more\) is offline on broker 4")
+        explanation = self.tool("explain", "topic", "kept", check=False).stdout
+        self.assertIn("start broker 4, because no other broker has a replica", explanation)
+        self.assertNotIn("unclean", explanation)
+
+        self.tool("topics", "--delete", "--topic", "scratch")
+        plan = os.path.join(self.cluster.directory, "plan.json")
+        with open(plan, "w") as file:
+            json.dump({"version": 1, "partitions": [{"topic": "kept", "partition": 0, "replicas": [2]}]}, file)
+        self.tool("reassign-partitions", "--execute", "--reassignment-json-file", plan)
+        self.tool("leader-election", "--election-type", "unclean", "--topic", "kept", "--partition", "0")
+        self.assertIn("is no longer registered", self.tool("cluster", "decommission", "--id", "4").stdout)
+        self.fill("kept", [0], 2)
+        self.assertEqual(self.tool("get-offsets", "--topic", "kept").stdout, "kept:0:20\nkept:1:10\n")
+
+
 class Authorization(unittest.TestCase):
     def test_the_balancers_configs_need_alter_as_well_as_alter_configs(self):
         cluster = LoginCluster(1, super_users="User:node;User:ann",
@@ -190,6 +239,18 @@ class Operations(BalancerTest):
         self.wait_until("the rebalance is complete", lambda: (
             self.tool("cluster", "drain", "--id", "3", "--dry-run") and self.counts("orders") == dict.fromkeys(
                 (1, 2, 3, 4), 300)))
+
+    def test_deleting_a_topic_ends_its_replication_factor_change(self):
+        self.begin(3)
+        self.create("orders", [(1, 2)])
+        self.fill("orders", [0], 3)
+        with concurrent.futures.ThreadPoolExecutor() as executor:
+            output = executor.submit(
+                self.rejection, "topics", "--alter", "--topic", "orders", "--replication-factor", "3", "--throttle", "1024")
+            self.wait_until("a replica is being copied", lambda: self.status()["moves"])
+            self.tool("topics", "--delete", "--topic", "orders")
+            self.assertIn("The topic was deleted during the replication factor change.", output.result())
+        self.assert_no_throttles()
 
     def test_dead_broker_is_decommissioned(self):
         self.begin(4)

@@ -1,14 +1,16 @@
 """Tests `martlet explain` on real brokers and clients, with one test for each cause that it reports."""
 
 import itertools
+import os
 import re
+import subprocess
 import threading
 import unittest
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from cluster import Cluster, run
+from cluster import BINARY, Cluster, run
 from databases import eventually
 from json_output import document
 from logins import PASSWORDS, LoginCluster
@@ -243,6 +245,46 @@ class OneBroker(AnyBroker, unittest.TestCase):
         self.produce("jobs", 9)
         found = self.explain("group", "workers", "lagging", "no-members")
         self.assertIn("share group: Empty", found["observations"][0])
+
+
+class HostileNames(Explaining, unittest.TestCase):
+    """Clients choose group and transactional IDs, and operators paste the remedies that contain them into a shell."""
+
+    NAMES = ["it's $(touch injected); `touch injected` \\ \"*\" \u00e9", "--json"]
+
+    def setUp(self):
+        self.cluster = Cluster(1, **SMALL)
+        self.addCleanup(self.cluster.stop)
+        self.cluster.start(timeout=120)
+
+    def paste(self, remedy):
+        """Runs the last command of a remedy in a shell, and returns its output."""
+        function = f'martlet() {{ tool=$1; shift; "{BINARY}" $tool --bootstrap-server {self.cluster.bootstrap} "$@"; }}'
+        done = subprocess.run(["sh", "-c", f"{function}; {remedy[remedy.rindex('martlet '):]}"], text=True,
+                              capture_output=True, timeout=180, cwd=self.cluster.directory)
+        self.assertNotIn("injected", os.listdir(self.cluster.directory))
+        return done.stdout + done.stderr
+
+    def test_a_remedy_passes_a_name_to_its_command_unchanged(self):
+        for number, name in enumerate(self.NAMES):
+            with self.subTest(name):
+                topic = f"topic{number}"
+                self.cluster.create_topic(topic)
+                self.produce(topic, 5)
+                self.commit(name, topic, 1)
+                producer = self.open_transaction(topic, name)
+                found = self.explain("topic", topic, "lagging", "open-transaction", "lagging-groups")
+                self.assertEqual(self.paste(found["open-transaction"]["remedy"]), "")
+                self.explain("partition", f"{topic}-0", "healthy")
+                self.assertIn(f"Group {name} is lagging.", self.paste(found["lagging-groups"]["remedy"]))
+                del producer
+
+    def test_a_group_id_cannot_send_control_characters_to_the_terminal(self):
+        self.cluster.create_topic("events")
+        self.produce("events", 5)
+        self.commit("a\x1b[2J\nb", "events", 1)
+        for command in ["status"], ["explain", "topic", "events", "--observe", "1"]:
+            self.assertIn("a?[2J?b", self.tool(*command).stdout)
 
 
 class FailedBrokers(Explaining, unittest.TestCase):

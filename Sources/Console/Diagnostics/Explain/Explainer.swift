@@ -115,7 +115,7 @@ public struct Explainer: Sendable {
                 "\(counted(lags.count, "group")) \(lags.count == 1 ? "has" : "have") unread records.",
                 evidence: lags.prefix(5).map { "\($0.key): \(counted($0.value, "record"))" }.joined(
                     separator: ", "),
-                remedy: "run martlet explain group \(worst.key.shellWord)")
+                remedy: "run martlet explain group \(worst.key.shellOperand)")
         ]
     }
 

@@ -107,7 +107,7 @@ func counted(_ count: some BinaryInteger, _ noun: String) -> String {
 extension Identifier {
     /// The name as one word of a shell command. Clients choose group and transactional IDs, and operators paste
     /// remedies into a shell.
-    var shellWord: String {
+    private var shellWord: String {
         let isPlain = text.unicodeScalars.allSatisfy {
             $0.isASCII
                 && ($0.properties.isAlphabetic || "0123456789._-:/@".unicodeScalars.contains($0))
@@ -115,4 +115,12 @@ extension Identifier {
         if isPlain, !isEmpty { return text }
         return "'" + text.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
     }
+
+    /// The name as the value of an option. A separate word that starts with a dash would be parsed as another option.
+    func shellOption(_ option: String) -> String {
+        "--\(option)\(text.hasPrefix("-") ? "=" : " ")\(shellWord)"
+    }
+
+    /// The name as the last, positional argument of a command.
+    var shellOperand: String { (text.hasPrefix("-") ? "-- " : "") + shellWord }
 }

@@ -56,7 +56,7 @@ extension ExplanationChecks {
         let recent = group.history.filter { now - $0.startTime < recentRebalances.age }
         guard let last = recent.last else { return [] }
         let command =
-            "martlet consumer-groups --describe --group \(id.shellWord) --history lists the rebalances"
+            "martlet consumer-groups --describe \(id.shellOption("group")) --history lists the rebalances"
         var details =
             "the last one began \((now - last.startTime).rounded) ago because "
             + "\(trigger(last.cause, last.member, in: group)), and took \(last.duration.rounded)"

@@ -150,14 +150,15 @@ enum ExplanationChecks {
         guard let transaction = entry.transaction, transaction.partitions.contains(entry.partition)
         else {
             let start = entry.producer.transactionStart?.rawValue ?? 0
+            let topic = entry.partition.topic.shellOption("topic")
             return HealthFinding(
                 .warning, "open-transaction",
                 "An open transaction of \(producer) blocks read_committed consumers. It may be hanging.",
                 evidence: details
                     + "; no transaction that this user may describe includes the partition",
                 remedy:
-                    "confirm it with martlet transactions find-hanging --topic \(entry.partition.topic), "
-                    + "then run martlet transactions abort --topic \(entry.partition.topic) --partition "
+                    "confirm it with martlet transactions find-hanging \(topic), "
+                    + "then run martlet transactions abort \(topic) --partition "
                     + "\(entry.partition.partition) --start-offset \(start)")
         }
         let age =
@@ -170,7 +171,7 @@ enum ExplanationChecks {
                 + transaction.timeout.rounded,
             remedy:
                 "make the application commit or abort, wait for the timeout, or run martlet transactions "
-                + "forceTerminateTransaction --transactionalId \(transaction.id.shellWord)")
+                + "forceTerminateTransaction \(transaction.id.shellOption("transactionalId"))")
     }
 
     // MARK: Observations

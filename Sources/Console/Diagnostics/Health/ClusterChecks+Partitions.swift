@@ -33,42 +33,64 @@ extension ClusterChecks {
 
     // MARK: Leaderless
 
+    /// The reason why a partition has no leader, and the means to elect one.
+    private struct LeaderlessCause: Hashable {
+        /// The unavailable brokers that are eligible to lead.
+        let awaited: [BrokerID]
+        /// True if another replica exists, which an unclean election could choose.
+        let hasOtherReplica: Bool
+
+        func precedes(_ other: Self) -> Bool {
+            guard awaited != other.awaited else { return hasOtherReplica && !other.hasOtherReplica }
+            return other.awaited.isEmpty
+                || !awaited.isEmpty && awaited.lexicographicallyPrecedes(other.awaited)
+        }
+
+        var remedy: String {
+            let (brokers, election) = (
+                list(awaited), "martlet leader-election --election-type unclean"
+            )
+            let lastResort =
+                "if the data is permanently lost, delete the topic, or assign the partition to a running "
+                + "broker with martlet reassign-partitions and then elect that empty replica"
+            return switch (awaited.isEmpty, hasOtherReplica) {
+            case (false, true):
+                "start broker \(brokers); if it is permanently lost, run \(election), which loses records"
+            case (false, false):
+                "start broker \(brokers), because no other broker has a replica; \(lastResort)"
+            case (true, true):
+                "check the log directories of their replicas; \(election) elects any available "
+                    + "replica and may lose records"
+            case (true, false):
+                "repair the log directory of the only replica and restart its broker; \(lastResort)"
+            }
+        }
+    }
+
     /// Reports offline partitions, grouped by the unavailable brokers that are eligible to lead them.
     static func checkOfflinePartitions(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let serving = Set(snapshot.unfencedBrokers.map(\.id))
-        var waitingFor: [[BrokerID]: [TopicPartition]] = [:]
-        var withoutEligibleLeader: [TopicPartition] = []
+        var causes: [LeaderlessCause: [TopicPartition]] = [:]
         for (topic, partition) in snapshot.partitions where partition.leader == .none {
             let able = Set(partition.inSyncReplicas).union(partition.eligibleLeaders ?? [])
             let candidates = able.isEmpty ? partition.lastKnownEligibleLeaders ?? [] : Array(able)
-            let missing = candidates.filter { !serving.contains($0) }.sorted()
-            if missing.isEmpty {
-                withoutEligibleLeader.append(topicPartition(topic, partition))
-            } else {
-                waitingFor[missing, default: []].append(topicPartition(topic, partition))
+            let awaited = candidates.filter { !serving.contains($0) }.sorted()
+            let cause = LeaderlessCause(
+                awaited: awaited, hasOtherReplica: partition.replicas.count > max(1, awaited.count))
+            causes[cause, default: []].append(topicPartition(topic, partition))
+        }
+        return causes.sorted { $0.key.precedes($1.key) }.map { cause, partitions in
+            let start = "\(subject(partitions, "has", "have")) no leader"
+            guard !cause.awaited.isEmpty else {
+                return HealthFinding(
+                    .error, "leaderless", "\(start) and no eligible replica.",
+                    evidence: names(partitions), remedy: cause.remedy)
             }
+            return HealthFinding(
+                .error, "leaderless", "\(start): all in-sync replicas are offline.",
+                evidence: "\(names(partitions)) wait for broker \(list(cause.awaited))",
+                remedy: cause.remedy)
         }
-        var findings = waitingFor.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map {
-            brokers, partitions in
-            HealthFinding(
-                .error, "leaderless",
-                "\(subject(partitions, "has", "have")) no leader: all in-sync replicas are offline.",
-                evidence: "\(names(partitions)) wait for broker \(list(brokers))",
-                remedy: "start broker \(list(brokers)); if it is permanently lost, run martlet "
-                    + "leader-election --election-type unclean, which loses records")
-        }
-        if !withoutEligibleLeader.isEmpty {
-            findings.append(
-                HealthFinding(
-                    .error, "leaderless",
-                    "\(subject(withoutEligibleLeader, "has", "have")) no leader and no eligible replica.",
-                    evidence: names(withoutEligibleLeader),
-                    remedy:
-                        "check the log directories of their replicas; martlet leader-election "
-                        + "--election-type unclean elects any available replica and may lose "
-                        + "records"))
-        }
-        return findings
     }
 
     // MARK: Under-replicated
@@ -97,6 +119,7 @@ extension ClusterChecks {
         var causes: [OutOfSyncReason: [TopicPartition]] = [:]
         var belowMinimum: [TopicPartition] = []
         var missing: Set<BrokerID> = []
+        var awaitingCopy: [TopicPartition] = []
         for (topic, partition) in snapshot.partitions where partition.leader != .none {
             let inSync = Set(partition.inSyncReplicas)
             let addingReplicas = snapshot.addingReplicas[topicPartition(topic, partition)] ?? []
@@ -115,23 +138,40 @@ extension ClusterChecks {
             }
             let needed = min(topic.minInSync ?? 1, partition.replicas.count)
             guard inSync.count < needed else { continue }
-            belowMinimum.append(topicPartition(topic, partition))
-            missing.formUnion(Set(partition.replicas).subtracting(inSync))
+            // An added replica raises the effective minimum of a partition that has fewer replicas than that minimum.
+            let absent = Set(partition.replicas).subtracting(inSync)
+            if absent.allSatisfy({ addingReplicas.contains($0) && known[$0]?.isFenced == false }) {
+                awaitingCopy.append(topicPartition(topic, partition))
+            } else {
+                belowMinimum.append(topicPartition(topic, partition))
+                missing.formUnion(absent)
+            }
         }
-        var findings = causes.sorted { $0.key.key < $1.key.key }.map { cause, partitions in
+        let findings = causes.sorted { $0.key.key < $1.key.key }.map { cause, partitions in
             finding(cause, partitions, snapshot)
         }
-        if !belowMinimum.isEmpty {
-            findings.append(
-                HealthFinding(
-                    .error, "below-min-isr",
-                    "\(subject(belowMinimum, "rejects", "reject")) writes with acks=all.",
-                    evidence: "\(names(belowMinimum)): fewer replicas in sync than "
-                        + "min.insync.replicas",
-                    remedy: "start broker \(list(missing)); if it is running, read its log to see "
-                        + "why its replicas are out of sync"))
-        }
         return findings
+            + rejectedWrites(
+                belowMinimum,
+                remedy: "start broker \(list(missing)); if it is running, read its log to see why "
+                    + "its replicas are out of sync")
+            + rejectedWrites(
+                awaitingCopy,
+                remedy: "wait until the reassignment has copied the new replica, or lower "
+                    + "min.insync.replicas of the topic to its previous replication factor")
+    }
+
+    private static func rejectedWrites(_ partitions: [TopicPartition], remedy: String)
+        -> [HealthFinding]
+    {
+        guard !partitions.isEmpty else { return [] }
+        return [
+            HealthFinding(
+                .error, "below-min-isr",
+                "\(subject(partitions, "rejects", "reject")) writes with acks=all.",
+                evidence: "\(names(partitions)): fewer replicas in sync than min.insync.replicas",
+                remedy: remedy)
+        ]
     }
 
     private static func finding(
@@ -146,8 +186,8 @@ extension ClusterChecks {
         case .unregistered(let id):
             what = "because broker \(id.rawValue) is not in the cluster"
             remedy =
-                "start broker \(id.rawValue), or move its replicas with martlet "
-                + "reassign-partitions"
+                "start broker \(id.rawValue), or move its replicas with martlet cluster "
+                + "decommission --id \(id.rawValue)"
         case .offlineDirectory(let id):
             what = "because a log directory of broker \(id.rawValue) has failed"
             remedy =
@@ -199,22 +239,24 @@ extension ClusterChecks {
         let names = snapshot.topics.filter(\.allowsUncleanElection).map(\.description.name)
         return finding(
             names, .warning, "unclean-election",
-            "allow unclean leader election, which can lose acknowledged records.",
+            ("allows", "allow"), "unclean leader election, which can lose acknowledged records.",
             "set unclean.leader.election.enable=false; if an unclean election is needed, run "
                 + "martlet leader-election --election-type unclean")
     }
 
     /// Returns one health finding that lists `topics`, or no finding if `topics` is empty.
     private static func finding(
-        _ topics: [Identifier], _ severity: HealthFinding.Severity, _ check: String, _ what: String,
-        _ remedy: String
+        _ topics: [Identifier], _ severity: HealthFinding.Severity, _ check: String,
+        _ verb: (singular: String, plural: String), _ what: String, _ remedy: String
     ) -> [HealthFinding] {
         guard !topics.isEmpty else { return [] }
         let named = topics.prefix(maxNamesPerFinding).joined(separator: ", ")
         let rest = topics.count - maxNamesPerFinding
+        let subject =
+            topics.count == 1 ? "1 topic \(verb.singular)" : "\(topics.count) topics \(verb.plural)"
         return [
             HealthFinding(
-                severity, check, "\(topics.count) topics \(what)",
+                severity, check, "\(subject) \(what)",
                 evidence: rest > 0 ? "\(named) and \(rest) more" : named, remedy: remedy)
         ]
     }
@@ -235,15 +277,15 @@ extension ClusterChecks {
         }
         return finding(
             single, .warning, "replication-factor",
-            "have a single replica: one broker failure makes them unavailable or loses data.",
-            "add replicas with martlet reassign-partitions")
+            ("has", "have"), "a single replica: one broker failure causes an outage or loses data.",
+            "add replicas with martlet topics --alter --replication-factor")
             + finding(
                 impossible, .warning, "min-insync-replicas",
-                "have a min.insync.replicas above their replication factor.",
+                ("has", "have"), "a min.insync.replicas above the replication factor.",
                 "lower min.insync.replicas, or add replicas")
             + finding(
                 tight, .warning, "min-insync-replicas",
-                "reject writes with acks=all as soon as one broker is down.",
+                ("rejects", "reject"), "writes with acks=all as soon as one broker is down.",
                 "set min.insync.replicas below the number of replicas")
     }
 

@@ -49,8 +49,8 @@ package enum ClusterChecks {
                     "Broker \(id) is fenced: it is down, frozen, disconnected or still starting.",
                     evidence: "\(evidence) (\(address))",
                     remedy:
-                        "start it, or read its log; if it is decommissioned, run martlet cluster "
-                        + "unregister --id \(id)")
+                        "start it, or read its log; if it will not return, run martlet cluster "
+                        + "decommission --id \(id)")
             }
             switch snapshot.reachability[node.id] ?? .notProbed {
             case .reachable, .notProbed: return nil

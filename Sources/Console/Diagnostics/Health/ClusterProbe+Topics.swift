@@ -30,12 +30,35 @@ extension ClusterProbe {
                 description: topic, minInSync: minimums[topic.name].flatMap { Int($0) },
                 allowsUncleanElection: false)
         }
+        await addReassignments(to: &snapshot, from: source)
         let offsetsTopic = WatchedTopics.offsetsTopic
         if topics.usesGroups, !skipsListing, !deniedTopics.contains(offsetsTopic),
             !described.contains(where: { $0.name == offsetsTopic })
         {
             await addOffsetsReplicationFactor(to: &snapshot)
         }
+    }
+
+    /// Lists the reassignments if a running replica is out of sync, which is expected of one that is being added. The
+    /// request needs the same controller and ACL as DescribeQuorum. If it fails, such a replica counts as lagging.
+    private func addReassignments(to snapshot: inout ClusterSnapshot, from source: ServerAddress)
+        async
+    {
+        let reach = snapshot.reachability
+        let hasLaggingReplica = snapshot.partitions.contains { _, partition in
+            partition.replicas.contains {
+                reach[$0] == .reachable && !partition.inSyncReplicas.contains($0)
+            }
+        }
+        guard hasLaggingReplica, !snapshot.isQuorumLost, case .success = snapshot.quorum else {
+            return
+        }
+        let result = await request(to: source) { admin throws(ClientError) in
+            try await admin.listReassignments()
+        }
+        guard case .success(let reassignments) = result else { return }
+        snapshot.addingReplicas = Dictionary(
+            reassignments.map { ($0.partition, Set($0.adding)) }, uniquingKeysWith: { $1 })
     }
 
     private func watchedTopics(

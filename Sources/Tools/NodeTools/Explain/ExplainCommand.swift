@@ -71,13 +71,7 @@ package enum ExplainCommand: Tool {
             [explanation.summary] + explanation.findings.flatMap { [""] + $0.lines }
             + section("Observed:", explanation.observations)
             + section("Not examined:", explanation.unavailableEvidence)
-        // Clients choose their own IDs, which must not be able to control the operator's terminal.
-        return lines.map { line in
-            String(
-                String.UnicodeScalarView(
-                    line.unicodeScalars.map { $0.properties.generalCategory == .control ? "?" : $0 }
-                ))
-        }
+        return lines.map(TextFormatting.printable)
     }
 
     private static func json(_ explanation: Explanation, kind: String, name: String)

@@ -1,3 +1,4 @@
+internal import Balancing
 internal import Client
 internal import ClientAdmin
 internal import Diagnostics
@@ -74,6 +75,24 @@ package enum StatusCommand: Tool {
     private static func report(on snapshot: ClusterSnapshot, _ probe: ClusterProbe) async
         -> StatusReport
     {
-        StatusReport(snapshot: snapshot, groups: await GroupLags.fetch(snapshot, using: probe))
+        let drained = await drainedBrokers(snapshot, probe)
+        return StatusReport(
+            snapshot: snapshot, groups: await GroupLags.fetch(snapshot, using: probe),
+            drainedBrokers: drained)
+    }
+
+    /// Returns the brokers that are drained or being decommissioned, or nil if the broker configs cannot be read.
+    private static func drainedBrokers(_ snapshot: ClusterSnapshot, _ probe: ClusterProbe) async
+        -> Set<BrokerID>?
+    {
+        let reach = snapshot.reachability
+        guard let node = snapshot.unfencedBrokers.first(where: { reach[$0.id] == .reachable })
+        else { return nil }
+        let result = await probe.request(to: node.address) { admin throws(ClientError) in
+            try await admin.describeConfigs([ConfigResource(.broker, Identifier(node: node.id))])
+        }
+        guard case .success(let described) = result else { return nil }
+        let stored = described.flatMap(\.entries).filter { $0.source == .dynamicDefaultBroker }
+        return BalancerRequests.drainedBrokers { name in stored.first { $0.name == name }?.value }
     }
 }

@@ -15,7 +15,8 @@ extension StatusReport {
             ["Cluster \(snapshot.cluster.clusterID): \(health.rawValue)", quorumLine],
             problems.prefix(Self.rowsMax).flatMap(\.lines), nodeLines, partitionLines, groupLines,
         ]
-        return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
+        return Array(sections.filter { !$0.isEmpty }.joined(separator: [""])).map(
+            TextFormatting.printable)
     }
 
     private var quorumLine: String {
@@ -32,8 +33,10 @@ extension StatusReport {
 
     private var nodeLines: [String] {
         let rows = nodes.map { node in
-            [
-                String(node.id.rawValue), node.address ?? "-", node.state, node.quorumRole ?? "-",
+            let drain = node.isDrained != true ? "" : node.replicas > 0 ? ", draining" : ", drained"
+            return [
+                String(node.id.rawValue), node.address ?? "-", node.state + drain,
+                node.quorumRole ?? "-",
                 String(node.leaders), String(node.replicas),
             ]
         }
@@ -46,12 +49,14 @@ extension StatusReport {
             brokers.isEmpty ? "-" : brokers.map { String($0.rawValue) }.joined(separator: ",")
         }
         let underReplicated = partitions.count { entry in
-            entry.state != .unavailable
-                || entry.description.inSyncReplicas.count < entry.description.replicas.count
+            entry.state != .reassigning
+                && (entry.state != .unavailable
+                    || entry.description.inSyncReplicas.count < entry.description.replicas.count)
         }
         var summary =
             "Partitions: \(snapshot.partitions.count) total, \(underReplicated) under-replicated, "
             + "\(count(.underMinISR)) under min ISR, \(count(.offline)) offline"
+        if count(.reassigning) > 0 { summary += ", \(count(.reassigning)) reassigning" }
         if snapshot.isQuorumLost { summary += " (stale)" }
         if count(.unavailable) > 0 {
             summary += "; \(count(.unavailable)) unavailable (leader does not respond)"
@@ -118,6 +123,7 @@ extension StatusReport {
         [
             "id": node.id, "address": node.address, "state": node.state,
             "quorumRole": node.quorumRole, "leaders": node.leaders, "replicas": node.replicas,
+            "isDrained": node.isDrained,
         ]
     }
 
@@ -139,6 +145,13 @@ extension StatusReport {
 }
 
 extension TextFormatting {
+    /// Replaces control characters. Clients choose their own IDs, which must not be able to control the terminal.
+    static func printable(_ line: String) -> String {
+        String(
+            String.UnicodeScalarView(
+                line.unicodeScalars.map { $0.properties.generalCategory == .control ? "?" : $0 }))
+    }
+
     /// Aligns rows of equal length in columns that are two spaces apart.
     static func aligned(_ rows: [[String]]) -> [String] {
         let widths = (rows.first ?? []).indices.map { column in

@@ -33,17 +33,21 @@ struct StatusReport: Sendable {
         let quorumRole: String?
         let leaders: Int
         let replicas: Int
+        /// True if the broker is drained or being decommissioned. Nil if that is unknown.
+        let isDrained: Bool?
     }
 
     /// A partition that is unavailable or not fully replicated.
     struct Partition: Sendable {
-        /// The states of an unhealthy partition, most severe first.
+        /// The states of such a partition, most severe first.
         enum State: String, CaseIterable, Sendable {
             case offline
             /// The metadata lists a leader, but that broker does not respond.
             case unavailable
             case underMinISR = "under-min-isr"
             case underReplicated = "under-replicated"
+            /// The only replicas outside the ISR are those that a reassignment is copying to running brokers.
+            case reassigning
         }
 
         let topic: Identifier
@@ -60,10 +64,10 @@ struct StatusReport: Sendable {
     /// The health findings that explain an unhealthy cluster state, with their remedies.
     let problems: [HealthFinding]
 
-    init(snapshot: ClusterSnapshot, groups: GroupLags) {
+    init(snapshot: ClusterSnapshot, groups: GroupLags, drainedBrokers: Set<BrokerID>? = nil) {
         self.snapshot = snapshot
         self.groups = groups
-        nodes = Self.nodes(snapshot)
+        nodes = Self.nodes(snapshot, drained: drainedBrokers)
         partitions = Self.partitions(snapshot)
         let assessment = HealthAssessment(.snapshot(snapshot))
         let unknown = ClusterChecks.unknownTopics(snapshot)
@@ -72,8 +76,8 @@ struct StatusReport: Sendable {
         if !(assessment.suspected + assessment.unavailable + unknown).isEmpty {
             health = .unavailable
         } else {
-            health =
-                problems.isEmpty && partitions.isEmpty && !hasAbsentVoter ? .healthy : .degraded
+            let isReplicated = partitions.allSatisfy { $0.state == .reassigning }
+            health = problems.isEmpty && isReplicated && !hasAbsentVoter ? .healthy : .degraded
         }
     }
 
@@ -85,7 +89,7 @@ struct StatusReport: Sendable {
         groups.groups.filter { $0.lag > 0 || $0.unknownPartitions > 0 }
     }
 
-    private static func nodes(_ snapshot: ClusterSnapshot) -> [Node] {
+    private static func nodes(_ snapshot: ClusterSnapshot, drained: Set<BrokerID>?) -> [Node] {
         var leaders: [BrokerID: Int] = [:]
         var replicas: [BrokerID: Int] = [:]
         for (_, partition) in snapshot.partitions {
@@ -107,7 +111,7 @@ struct StatusReport: Sendable {
                 id: id, address: broker?.address.description ?? endpoint,
                 state: broker.map { state(of: $0, snapshot) } ?? (isUp ? "up" : "down"),
                 quorumRole: voters.contains(id) ? role : nil, leaders: leaders[id] ?? 0,
-                replicas: replicas[id] ?? 0)
+                replicas: replicas[id] ?? 0, isDrained: drained?.contains(id))
         }
     }
 
@@ -132,7 +136,15 @@ struct StatusReport: Sendable {
             } else if snapshot.isUnresponsive(partition.leader) {
                 state = .unavailable
             } else if inSync < partition.replicas.count {
-                state = inSync < topic.minInSync ?? 1 ? .underMinISR : .underReplicated
+                let name = TopicPartition(topic.description.name, partition.partition)
+                let copying = (snapshot.addingReplicas[name] ?? []).filter {
+                    snapshot.reachability[$0] == .reachable
+                }
+                let isCopying = copying.union(partition.inSyncReplicas).isSuperset(
+                    of: partition.replicas)
+                state =
+                    inSync < topic.minInSync ?? 1
+                    ? .underMinISR : isCopying ? .reassigning : .underReplicated
             } else {
                 return nil
             }
