@@ -4,7 +4,7 @@
 #   From other containers: kafka-1:9092, kafka-2:9092, kafka-3:9092
 #   Inside a broker:       localhost:9092
 #   Web console:           http://localhost:9644 (kafka-2 and kafka-3 serve it on 9645 and 9646)
-#   Schema registry:       http://localhost:8081 (from other containers, port 8081 of any node)
+#   Schema registry:       http://localhost:8081 (kafka-2 and kafka-3 serve it on 8084 and 8085; in containers, 8081)
 #
 # The listeners have no authentication, so the ports are published on loopback only.
 
@@ -46,7 +46,7 @@ services:
   kafka-2:
     <<: *node
     hostname: kafka-2
-    ports: ["127.0.0.1:9093:19092", "127.0.0.1:9645:9644"]
+    ports: ["127.0.0.1:9093:19092", "127.0.0.1:9645:9644", "127.0.0.1:8084:8081"]
     volumes: ["kafka-2:/var/lib/kafka/data"]
     environment:
       <<: *environment
@@ -56,7 +56,7 @@ services:
   kafka-3:
     <<: *node
     hostname: kafka-3
-    ports: ["127.0.0.1:9094:19092", "127.0.0.1:9646:9644"]
+    ports: ["127.0.0.1:9094:19092", "127.0.0.1:9646:9644", "127.0.0.1:8085:8081"]
     volumes: ["kafka-3:/var/lib/kafka/data"]
     environment:
       <<: *environment

@@ -1,12 +1,15 @@
 """The README's walkthrough with docker/compose.yaml, and failover under Go clients on the host."""
 
+import glob
+import json
 import os
 import re
 import subprocess
 import tempfile
 import threading
+import urllib.request
 
-from engine import HERE, ROOT, ComposeTest, compose_commands, run
+from engine import HERE, IMAGE, ROOT, ComposeTest, compose_commands, run
 
 BROKERS = ["kafka-1", "kafka-2", "kafka-3"]
 
@@ -52,6 +55,44 @@ class Walkthrough(ComposeTest):
 
     def test_failover_demo_script_loses_no_records(self):
         self.assertIn("No records were lost", run(os.path.join(ROOT, "docker", "failover-demo.sh"), timeout=400).stdout)
+
+
+class Platform(ComposeTest):
+    def request(self, port, path, body=None):
+        """Returns the body of the response from a published port, or an empty string if the request fails."""
+        request = urllib.request.Request(f"http://localhost:{port}{path}", body and json.dumps(body).encode(),
+                                         {"Content-Type": "application/json"})
+        try:
+            with urllib.request.urlopen(request, timeout=30) as response:
+                return response.read().decode()
+        except OSError:
+            return ""
+
+    def test_the_image_has_every_library_that_is_loaded_on_first_use(self):
+        names = set()
+        for path in glob.glob(os.path.join(ROOT, "Sources", "System", "*", "*.c*")):
+            with open(path) as file:
+                names.update(re.findall(r'"(lib\w+\.so\.\d+)"', file.read()))
+        self.assertIn("libmicrohttpd.so.12", names)
+        installed = run("docker", "run", "--rm", IMAGE, "/sbin/ldconfig", "-p").stdout.split()
+        self.assertEqual(names.difference(installed), set())
+
+    def test_the_console_and_the_registry_serve_the_host_also_without_the_first_node(self):
+        self.up()
+        self.wait_until("healthy", *BROKERS)
+        self.assertIn("consoleAvailable url=http://localhost:9644", self.logs("kafka-1"))
+        self.assertIn("<title>", self.request(9644, "/"))
+        self.wait_for("the first schema", lambda: self.request(8081, "/subjects/a/versions", {"schema": '"int"'}))
+        self.compose("kill", "kafka-1")
+        self.wait_for("the second schema", lambda: self.request(8084, "/subjects/b/versions", {"schema": '"long"'}))
+        self.wait_for("both subjects", lambda: self.request(8085, "/subjects") == '["a","b"]')
+        for port in 9645, 9646:
+            self.wait_for("the console's topics", lambda: "_schemas" in self.request(port, "/api/topics"))
+
+    def test_the_monitoring_profile_scrapes_every_node(self):
+        self.up(None, "prometheus", *BROKERS, COMPOSE_PROFILES="monitoring")
+        self.wait_for("three targets", lambda: self.request(9090, "/api/v1/query?query=up==1").count("kafka-") == 3)
+        self.assertIn("MartletNodeDown", self.request(9090, "/api/v1/rules"))
 
 
 class Failover(ComposeTest):
