@@ -245,8 +245,8 @@ class Operations(BalancerTest):
         self.create("orders", [(1, 2)])
         self.fill("orders", [0], 3)
         with concurrent.futures.ThreadPoolExecutor() as executor:
-            output = executor.submit(
-                self.rejection, "topics", "--alter", "--topic", "orders", "--replication-factor", "3", "--throttle", "1024")
+            output = executor.submit(self.rejection, "topics", "--alter", "--topic", "orders",
+                                     "--replication-factor", "3", "--throttle", "1024")
             self.wait_until("a replica is being copied", lambda: self.status()["moves"])
             self.tool("topics", "--delete", "--topic", "orders")
             self.assertIn("The topic was deleted during the replication factor change.", output.result())
