@@ -101,6 +101,16 @@ class WithoutAuthentication(unittest.TestCase):
                 time.sleep(0.002)
             self.assertIn(b"200 OK", slow.recv(100))
 
+    def test_the_probe_server_parses_requests_that_arrive_in_parts(self):
+        for parts, status in [([b"GET /ready?a=b HTTP/1.1\r\nHost: h\r\n\r", b"\n"], 200), ([b"HEAD /live HTTP/1.0\n", b"\n"], 200),
+                              ([b"PUT /ready HTTP/1.1\r\n", b"\r\nbody"], 405), ([b"GET /other HTTP/1.1\r\n\r\n"], 404),
+                              ([b"GET /%zz HTTP/1.1\r\n\r\n"], 400), ([b"GET /ready HTTP/1.1\r\n", b"x" * 8192], 431)]:
+            with socket.create_connection(("127.0.0.1", self.port), 90) as connection:
+                for part in parts:
+                    connection.sendall(part)
+                    time.sleep(0.02)
+                self.assertEqual(connection.recv(12), b"HTTP/1.1 %d" % status, parts[0])
+
     def test_malformed_slow_and_huge_requests_affect_neither_kafka_clients_nor_probes(self):
         node, failures, is_done = self.cluster.nodes[1], [], threading.Event()
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "retries": 0, "error_cb": failures.append})
