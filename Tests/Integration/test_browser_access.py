@@ -115,3 +115,11 @@ class CertificateLogin(BrowserTestCase):
         browser.element("input[type=file]").send_keys(certificates.path("admin.key"))
         browser.click("Log in")
         browser.shows("CN=admin", ".account")
+
+    def test_the_login_page_gives_the_remedy_if_the_key_would_be_sent_unencrypted(self):
+        cluster = self.enterContext(Cluster(1))
+        encrypt(cluster)
+        cluster.nodes[1].write_config(http_listener=f"0.0.0.0:{cluster.http_port(1)}")
+        self.open(cluster.start(120))
+        self.browser.shows("Set console.ssl.keystore.location", ".login")
+        self.assertEqual(self.browser.count("input, button"), 0)

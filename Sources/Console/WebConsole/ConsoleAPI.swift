@@ -53,11 +53,11 @@ final class ConsoleAPI: Sendable {
             switch access {
             case .shared(let client): await sessions.sharedSession(client)
             case .login: await sessions.session(sessionID)
-            case .unavailable: nil
+            case .loginUnavailable, .unavailable: nil
             }
         let endpoint = "\(request.method) \(request.segments.joined(separator: "/"))"
         if endpoint == "GET api/session" { return describe(session, access) }
-        if case .unavailable(let cause) = access { throw APIError(.unavailable, cause) }
+        if let cause = access.obstacle { throw APIError(.unavailable, cause) }
         guard session != nil || endpoint == "POST api/login" else {
             throw APIError(.loginRequired, "Log in with your credentials for the cluster.")
         }
@@ -152,14 +152,14 @@ final class ConsoleAPI: Sendable {
     // MARK: Sessions
 
     private func describe(_ session: Session?, _ access: ClusterAccess) -> HTTPResponse {
-        let requiresLogin = !access.loginMethods.isEmpty
+        let requiresLogin = access.requiresLogin
         let readOnlyReason = settings.readOnlyReason(requiresLogin: requiresLogin)
         var notice: String?
-        if case .unavailable(let cause) = access {
+        if let cause = access.obstacle {
             notice = cause
         } else if requiresLogin, session == nil, settings.tls == nil, !settings.isBoundToLoopback {
             notice =
-                "This console does not use TLS. Unless a proxy adds it, your password is sent unencrypted."
+                "This console does not use TLS. Unless a proxy adds it, your credentials are sent unencrypted."
         }
         return HTTPResponse(json: [
             "version": settings.version,

@@ -53,11 +53,11 @@ struct LoginRequest: Sendable {
             let key = try parameters.optionalText("key", bytesMax: Self.keyBytesMax) ?? ""
             let chain =
                 try parameters.optionalText("certificate", bytesMax: Self.certificateBytesMax) ?? ""
-            // OpenSSL uses the first key, so this check keeps it from finding a larger one among the certificates.
+            // A key can then start only in the last part of the text, so `keyBytesMax` cannot be evaded.
             guard !chain.utf8.contains("PRIVATE KEY".utf8) else {
                 throw parameters.invalid("certificate", "PEM certificates without a key")
             }
-            (name, secret) = ("", key + "\n" + chain)
+            (name, secret) = ("", chain + "\n" + key)
         }
     }
 

@@ -76,6 +76,8 @@ public enum ClusterAccess: Sendable {
     case shared(ClientConfiguration)
     /// Each user logs in with one of the methods. The configuration contains no credentials.
     case login(ClientConfiguration, methods: [LoginMethod])
+    /// The cluster authenticates its clients, but no login method is usable. The text states why, and what to do.
+    case loginUnavailable(String)
     /// The console cannot connect. The text states why, and what to do.
     case unavailable(String)
 
@@ -83,6 +85,21 @@ public enum ClusterAccess: Sendable {
     public static let loginMechanisms: [SASLMechanism] = [
         .scram(.sha512), .scram(.sha256), .plain, .oauthBearer,
     ]
+
+    var requiresLogin: Bool {
+        switch self {
+        case .login, .loginUnavailable: true
+        case .shared, .unavailable: false
+        }
+    }
+
+    /// The reason why no user can reach the cluster, or nil.
+    var obstacle: String? {
+        switch self {
+        case .loginUnavailable(let cause), .unavailable(let cause): cause
+        case .shared, .login: nil
+        }
+    }
 
     var loginMethods: [LoginMethod] {
         guard case .login(_, let methods) = self else { return [] }

@@ -87,7 +87,7 @@ struct ListenerChoice {
         guard methods.isEmpty else { return .login(client, methods: methods) }
         guard authenticates(endpoint) else { return .shared(client) }
         guard requestsCertificates(endpoint), isConfidential else {
-            return .unavailable(remedy(for: endpoint))
+            return .loginUnavailable(remedy(for: endpoint))
         }
         do {
             let authorities = try node.tlsSettings(of: endpoint.listener).trustStore

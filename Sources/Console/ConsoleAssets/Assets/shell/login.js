@@ -10,7 +10,7 @@ import { notice } from '../ui/status.js';
 function prepare(form) {
   document.title = 'Log in · Martlet';
   closeDialog();
-  form.querySelector('input').focus();
+  form.querySelector('input')?.focus();
 }
 
 const LABELS = { DELEGATION_TOKEN: 'Delegation token', CERTIFICATE: 'Client certificate' };
@@ -18,9 +18,11 @@ const secretField = (label) => textField(label, 'password', {
   type: 'password', required: true, autocomplete: 'current-password',
 });
 
-/** Returns the fields for the credentials of a mechanism. */
+/** Returns the fields for the credentials of a mechanism. Without a mechanism, the session's notice gives the remedy. */
 function credentialFields(mechanism) {
   switch (mechanism) {
+    case undefined:
+      return [];
     case 'OAUTHBEARER':
       return [secretField('Access token')];
     case 'DELEGATION_TOKEN':
@@ -70,5 +72,5 @@ export function loginPage() {
         onchange: (event) => { form.mechanism = event.target.value; },
       }),
     form.error && notice('bad', form.error.message),
-    h('button.button.primary', { 'aria-busy': form.isBusy }, form.isBusy && h('span.spinner'), 'Log in')));
+    mechanism && h('button.button.primary', { 'aria-busy': form.isBusy }, form.isBusy && h('span.spinner'), 'Log in')));
 }
