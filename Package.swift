@@ -408,7 +408,7 @@ let console: [Target] = [
             "ClusterHistory", "Cryptography", "SASL", "Configuration", "Telemetry", "Platform",
             "HTTPClient", "HTTPRouting", "HTTPServer", "Client", "ClientAdmin", "ClientSetup",
             "SchemaModel", "SchemaFormats", "RegistryClient", "Diagnostics", "ConsoleAssets",
-            "ConsoleData",
+            "ConsoleData", "Balancing", "InternalRecords",
         ], optimize: .buildTime),
 ]
 

@@ -330,6 +330,39 @@ class Services(SingleNodeCase):
         self.console.post("connectors/action", **selected, action="delete", confirm="sink")
         self.assertEqual(worker.request("GET", "/connectors")[1], [])
 
+    def test_a_connector_is_created_and_changed_without_secrets_in_responses_or_the_audit_log(self):
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        worker = StandaloneWorker(self.cluster, directory, PORT_BASE + 60, file_connector_directories=directory)
+        self.addCleanup(worker.kill)
+        worker.start()
+        config = {"connector.class": "FileStreamSink", "topics": "t", "file": os.path.join(directory, "out"),
+                  "connection.password": "hunter2", "other.url": "https://ann:hunter2@example/"}
+
+        def rejected(action, name, settings):
+            result = self.console.post("connectors/validate", action=action, name=name, config=settings)
+            self.assertNotIn("hunter2", json.dumps(result))
+            return [error["name"] for error in result["errors"]]
+
+        def save(action, name, settings):
+            return code(self.console.try_post(f"connectors/{action}", name=name, config=settings, confirm=name))
+
+        self.assertEqual(rejected("create", "c", config), [])
+        self.assertEqual(rejected("create", "c", {}), ["connector.class"])
+        self.assertEqual([save(action, "c", config) for action in ("configure", "create", "create")],
+                         ["not_found", "ok", "conflict"])
+        self.assertEqual(rejected("create", "c", config), ["name"])
+        for name, value in ("tasks.max", "0"), ("name", "d"), ("connector.class", "FileStreamSource"), (
+                "copy.password", "[hidden]"):
+            self.assertEqual(rejected("configure", "c", {name: value}), [name])
+            self.assertEqual(save("configure", "c", {name: value}), "invalid_request")
+        # A client may send the whole configuration back, with its masks.
+        shown = self.console.wait("connector", bool, name="c")["config"]
+        self.assertEqual(save("configure", "c", shown | {"topics": "u"}), "ok")
+        self.assertEqual(worker.request("GET", "/connectors/c/config")[1], config | {"name": "c", "topics": "u"})
+        log = self.cluster.nodes[1].tail(10_000)
+        self.assertRegex(log, r"action=connectors/create target=c outcome=ok .*connection\.password")
+        self.assertNotIn("hunter2", log)
+
 
 class Failover(unittest.TestCase):
     def test_the_timeline_explains_a_failover_that_preceded_the_first_request(self):

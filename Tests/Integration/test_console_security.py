@@ -27,7 +27,9 @@ CHANGES = [
     ("groups/reset", {"id": "g"}, "g"), ("groups/delete", {"id": "g"}, "g"), ("transactions/abort", {"id": "x"}, "x"),
     ("acls/create", ACL, "User:x"), ("acls/delete", ACL, "User:x"), ("users/set", {"name": "u"}, "u"),
     ("users/delete", {"name": "u"}, "u"), ("quotas/set", {}, "quota"), ("reassignments/start", {"topic": "t"}, "t"),
-    ("reassignments/cancel", {"topic": "t"}, "t"), ("connectors/action", {"name": "c", "action": "delete"}, "c")]
+    ("reassignments/cancel", {"topic": "t"}, "t"), ("connectors/action", {"name": "c", "action": "delete"}, "c"),
+    ("connectors/validate", {"name": "c"}, None), ("connectors/create", {"name": "c"}, "c"),
+    ("connectors/configure", {"name": "c"}, "c")]
 
 
 class WithoutAuthentication(unittest.TestCase):

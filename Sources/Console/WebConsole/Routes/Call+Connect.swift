@@ -1,9 +1,6 @@
-internal import Bytes
 internal import Client
 internal import ConsoleData
-internal import HTTPRouting
 internal import Model
-internal import Ports
 internal import TextFormats
 
 /// The routes about Connect. They call the REST API of the configured workers and no other URL.
@@ -11,51 +8,67 @@ internal import TextFormats
 /// Connect has no ACLs of its own, so these routes require an ACL on the Kafka cluster: DescribeConfigs to read, and
 /// Alter to change a connector.
 extension Call {
-    /// A config whose name contains one of these words is masked.
-    private static let secretWords = [
-        "password", "passphrase", "secret", "token", "credential", "jaas", "authorization",
-        "header",
-        "user.info", "private", "api.key", "access.key", "keystore.key",
-    ]
-
     func connectors() async throws -> JSONValue {
-        try await requireOnCluster(.describeConfigs, "DescribeConfigs")
         var clusters: [JSONValue] = []
-        for url in settings.connectURLs {
+        for worker in try await workers(for: .describeConfigs) {
             var (connectors, failure) = ([JSONValue](), String?.none)
             do {
-                let listed = try await connect("GET", url, "connectors?expand=status&expand=info")
+                let listed = try await worker.request(
+                    "GET", ["connectors"], query: "expand=status&expand=info")
                 connectors = (listed.members ?? []).sorted { $0.name < $1.name }.map {
                     Self.connector(
-                        $0.name, status: $0.value["status"], config: $0.value["info"]?["config"])
+                        $0.name, status: $0.value["status"],
+                        plugin: $0.value["info"]?["config"]?["connector.class"]?.string)
                 }
             } catch {
                 failure = error.message
             }
             clusters.append(
-                object(["url": Self.masked(url), "error": failure, "connectors": connectors]))
+                object(["url": worker.name, "error": failure, "connectors": connectors]))
         }
         return object(["clusters": clusters])
     }
 
     func connector() async throws -> JSONValue {
-        try await requireOnCluster(.describeConfigs, "DescribeConfigs")
-        let (url, name, path) = try selectedConnector()
-        let status = try await connect("GET", url, path + "/status")
-        let config = try await connect("GET", url, path + "/config")
+        let worker = try await selectedWorker(for: .describeConfigs)
+        let name = try parameters.text("name")
+        let status = try await worker.request("GET", ["connectors", name, "status"])
+        let config = try await worker.config(of: name)
+        let secrets = try await worker.secrets(of: config)
         var topics: JSONValue?
         do {
-            topics = try await connect("GET", url, path + "/topics")[name]?["topics"]
+            topics = try await worker.request("GET", ["connectors", name, "topics"])[name]?[
+                "topics"]
         } catch {
             // A worker with topic.tracking.enable=false responds with 403.
             guard error.code == .forbidden else { throw error }
         }
-        let shown = (config.members ?? []).sorted { $0.name < $1.name }.map { member in
-            let isSecret = Self.secretWords.contains { member.name.lowercased().contains($0) }
-            return (member.name, isSecret ? "[hidden]" : member.value.string.map(Self.masked))
-        }
-        return Self.connector(name, status: status, config: config)
+        let shown = config.sorted { $0.key < $1.key }.map { ($0, secrets.shown($0, $1)) }
+        return Self.connector(name, status: status, plugin: config["connector.class"])
             .adding(["config": object(entries: shown), "topics": topics ?? .array([])])
+    }
+
+    func connectorPlugins() async throws -> JSONValue {
+        let listed = try await selectedWorker(for: .describeConfigs)
+            .request("GET", ["connector-plugins"])
+        let plugins = (listed.array ?? []).map {
+            object(["class": $0["class"]?.string, "type": $0["type"]?.string])
+        }
+        return object(["plugins": plugins])
+    }
+
+    func connectorPlugin() async throws -> JSONValue {
+        let definitions = try await selectedWorker(for: .describeConfigs)
+            .definitions(of: try parameters.text("class"))
+        let settings = definitions.map {
+            object([
+                "name": $0["name"]?.string, "type": $0["type"]?.string,
+                "isRequired": $0["required"]?.bool ?? false, "importance": $0["importance"]?.string,
+                "default": $0["default_value"]?.string,
+                "documentation": $0["documentation"]?.string,
+            ])
+        }
+        return object(["settings": settings])
     }
 
     @Sendable static func connectorConfirmation(_ parameters: Parameters) throws(APIError)
@@ -66,18 +79,32 @@ extension Call {
     }
 
     func connectorAction() async throws {
-        try await requireOnCluster(.alter, "Alter")
-        let (url, _, path) = try selectedConnector()
-        let (method, suffix): (String, String) = try parameters.choice(
+        let worker = try await selectedWorker(for: .alter)
+        let (method, suffix): (String, [String]) = try parameters.choice(
             "action",
             [
-                "pause": ("PUT", "/pause"), "resume": ("PUT", "/resume"), "stop": ("PUT", "/stop"),
-                "restart": ("POST", "/restart?includeTasks=true"), "delete": ("DELETE", ""),
+                "pause": ("PUT", ["pause"]), "resume": ("PUT", ["resume"]),
+                "stop": ("PUT", ["stop"]),
+                "restart": ("POST", ["restart"]), "delete": ("DELETE", []),
             ])
-        _ = try await connect(method, url, path + suffix)
+        _ = try await worker.request(
+            method, ["connectors", try parameters.text("name")] + suffix,
+            query: suffix == ["restart"] ? "includeTasks=true" : nil)
     }
 
-    private func requireOnCluster(_ operation: AclOperation, _ name: String) async throws {
+    /// Returns the worker that the parameter `cluster` names, or the first one if the parameter is absent.
+    func selectedWorker(for operation: AclOperation) async throws -> ConnectWorker {
+        let (workers, name) = (
+            try await workers(for: operation), try parameters.optionalText("cluster")
+        )
+        guard let worker = workers.first(where: { name == nil || $0.name == name }) else {
+            throw APIError(.notFound, "The console is not configured for this Connect cluster.")
+        }
+        return worker
+    }
+
+    /// Returns the configured workers, if the user may perform `operation` on the Kafka cluster.
+    private func workers(for operation: AclOperation) async throws -> [ConnectWorker] {
         guard !settings.connectURLs.isEmpty else {
             throw APIError(
                 .notConfigured,
@@ -85,23 +112,17 @@ extension Call {
                     + "martlet console.")
         }
         guard try await view.topology.value().allowsOnCluster(operation) else {
+            let name = operation == .alter ? "Alter" : "DescribeConfigs"
             throw APIError(.forbidden, "This requires the \(name) permission on the cluster.")
         }
+        return settings.connectURLs.map {
+            ConnectWorker(
+                url: $0, http: http, tls: settings.serviceTLS, authorization: identity.authorization
+            )
+        }
     }
 
-    private func selectedConnector() throws(APIError) -> (url: String, name: String, path: String) {
-        let (cluster, name) = (try parameters.text("cluster"), try parameters.text("name"))
-        guard let url = settings.connectURLs.first(where: { Self.masked($0) == cluster }) else {
-            throw APIError(.notFound, "The console is not configured for this Connect cluster.")
-        }
-        // A URL cannot contain these names as a path segment.
-        guard !["", ".", ".."].contains(name) else {
-            throw parameters.invalid("name", "a connector's name")
-        }
-        return (url, name, "connectors/" + PercentEncoding.encode(name))
-    }
-
-    private static func connector(_ name: String, status: JSONValue?, config: JSONValue?)
+    private static func connector(_ name: String, status: JSONValue?, plugin: String?)
         -> JSONValue
     {
         func state(_ value: JSONValue?) -> JSONValue {
@@ -111,63 +132,23 @@ extension Call {
                 "trace": value?["trace"]?.string,
             ])
         }
+        // Only Martlet's workers report progress, retries and warnings.
+        let tasks = (status?["tasks"]?.array ?? []).map { task in
+            let progress = task["progress"]?["activity"]?.string.map {
+                object([
+                    "activity": $0, "completed": task["progress"]?["completed"]?.number?.int64,
+                    "total": task["progress"]?["total"]?.number?.int64,
+                ])
+            }
+            return state(task).adding([
+                "id": task["id"], "progress": progress, "retrying": task["retrying"]?.string,
+                "warnings": (task["warnings"]?.array ?? []).compactMap(\.string),
+            ])
+        }
         return state(status?["connector"]).adding([
             "name": name, "type": status?["type"]?.string ?? "unknown",
-            "class": config?["connector.class"]?.string,
-            "tasks": (status?["tasks"]?.array ?? []).map { state($0).adding(["id": $0["id"]]) },
+            "class": plugin,
+            "tasks": tasks,
         ])
-    }
-
-    /// Hides the credentials in a URL or a connection string.
-    private static func masked(_ value: String) -> String {
-        if secretWords.contains(where: { value.lowercased().contains($0 + "=") }) {
-            return "[hidden]"
-        }
-        guard let scheme = value.firstRange(of: "://"),
-            let at = value[scheme.upperBound...].lastIndex(of: "@")
-        else { return value }
-        return value[..<scheme.upperBound] + "[hidden]" + value[at...]
-    }
-
-    /// Sends a request to a worker. The worker receives the user's credentials only after it has responded with 401.
-    private func connect(_ method: String, _ url: String, _ path: String) async throws(APIError)
-        -> JSONValue
-    {
-        var request = HTTPClientRequest(
-            method: method, url: url + (url.hasSuffix("/") ? "" : "/") + path)
-        (request.tls, request.connectTimeout, request.timeout) = (
-            settings.serviceTLS, .seconds(3), .seconds(15)
-        )
-        var response = try await send(request)
-        if response.status == 401, let authorization = identity.authorization {
-            request.headers.append(HTTPHeaderField("Authorization", authorization))
-            response = try await send(request)
-        }
-        var body = JSONValue.null
-        do {
-            if !response.body.isEmpty { body = try JSONValue(parsing: response.body.utf8 ?? "") }
-        } catch {
-            if response.isSuccess {
-                throw APIError(.unavailable, "The worker's response is \(error).")
-            }
-        }
-        guard !response.isSuccess else { return body }
-        let codes: [Int: APIError.Code] = [
-            400: .invalidRequest, 401: .forbidden, 403: .forbidden, 404: .notFound, 409: .conflict,
-        ]
-        throw APIError(
-            codes[response.status] ?? .unavailable,
-            body["message"]?.string
-                ?? "The Connect worker responded with status \(response.status).")
-    }
-
-    private func send(_ request: HTTPClientRequest) async throws(APIError) -> HTTPClientResponse {
-        let result = await withCheckedContinuation { continuation in
-            http.send(request) { continuation.resume(returning: $0) }
-        }
-        do { return try result.get() } catch {
-            throw APIError(
-                .unavailable, "The Connect worker did not respond: \(Self.masked("\(error)"))")
-        }
     }
 }

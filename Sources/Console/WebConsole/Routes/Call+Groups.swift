@@ -1,6 +1,7 @@
 internal import Client
 internal import ClientAdmin
 internal import ConsoleData
+internal import InternalRecords
 internal import Model
 internal import Platform
 internal import TextFormats
@@ -16,7 +17,6 @@ extension Call {
         var epoch: Int32?
         var coordinator: BrokerID
         var members: [(json: JSONValue, id: Identifier, partitions: [TopicPartition])] = []
-        var rebalances: [GroupRebalance] = []
         var streams: JSONValue?
     }
 
@@ -65,6 +65,7 @@ extension Call {
         let id = try parameters.name("id")
         let type = try await type(ofGroup: id)
         let group = try await describe(id, type: type)
+        let rebalances = try await rebalances(of: id, type: type, at: group.coordinator)
         let committed = try await committed(by: id, type: type)
         let topology = try await view.topology.value()
         // A classic group's leader can assign any number of partitions that do not exist.
@@ -94,7 +95,8 @@ extension Call {
                 "committed": positions[partition], "endOffset": ends[partition],
                 "lag": lags[partition],
                 "lagSeconds": lags[partition] == 0 ? 0 : ages[partition],
-                "member": owners[partition],
+                // The members of a share group share its partitions.
+                "member": type == "Share" ? nil : owners[partition],
             ])
         }
         return object([
@@ -102,7 +104,7 @@ extension Call {
             "epoch": group.epoch, "coordinator": group.coordinator, "lag": total,
             "lagSeconds": total == 0 ? 0 : ages.values.max(), "members": group.members.map(\.json),
             "offsets": offsets, "history": await lagHistory(of: id),
-            "rebalances": group.rebalances.reversed().map(Self.json), "streams": group.streams,
+            "rebalances": rebalances, "streams": group.streams,
         ])
     }
 
@@ -117,14 +119,42 @@ extension Call {
         ])
     }
 
-    private static func json(of rebalance: GroupRebalance) -> JSONValue {
+    /// Returns the group's recent rebalances, newest first. Only Martlet reports them.
+    private func rebalances(of id: Identifier, type: String, at coordinator: BrokerID) async throws
+        -> [JSONValue]
+    {
+        let (asked, node) = ([GroupHistory.requestField], RequestDestination.node(coordinator))
+        let fields: [RawTaggedField]?
+        switch type {
+        case "Share":
+            var request = ShareGroupDescribeRequest()
+            (request.groupIDs, request.unknownTaggedFields) = ([id], asked)
+            fields = try await admin.send(request, to: node).message.groups.first?
+                .unknownTaggedFields
+        case "Streams":
+            var request = StreamsGroupDescribeRequest()
+            (request.groupIDs, request.unknownTaggedFields) = ([id], asked)
+            fields = try await admin.send(request, to: node).message.groups.first?
+                .unknownTaggedFields
+        case "Consumer":
+            var request = ConsumerGroupDescribeRequest()
+            (request.groupIDs, request.unknownTaggedFields) = ([id], asked)
+            fields = try await admin.send(request, to: node).message.groups.first?
+                .unknownTaggedFields
+        default:
+            var request = DescribeGroupsRequest()
+            (request.groups, request.unknownTaggedFields) = ([id], asked)
+            fields = try await admin.send(request, to: node).message.groups.first?
+                .unknownTaggedFields
+        }
         func nonEmpty(_ id: Identifier) -> Identifier? { id.isEmpty ? nil : id }
-        return object([
-            "time": rebalance.startTime, "durationMs": rebalance.duration.inMilliseconds,
-            "cause": rebalance.cause, "member": nonEmpty(rebalance.member),
-            "waitedFor": nonEmpty(rebalance.waitedFor), "timedOut": rebalance.hasTimedOut,
-            "generation": rebalance.generation, "members": rebalance.memberCount,
-        ])
+        return (try GroupHistory(in: fields ?? [])?.rebalances ?? []).reversed().map {
+            object([
+                "time": $0.beganMs, "durationMs": $0.tookMs, "cause": $0.cause,
+                "member": nonEmpty($0.memberID), "waitedFor": nonEmpty($0.waitedForMemberID),
+                "timedOut": $0.hasTimedOut, "generation": $0.generation, "members": $0.members,
+            ])
+        }
     }
 
     private static func member(
@@ -147,7 +177,7 @@ extension Call {
         let group =
             type == "Share"
             ? try await admin.describeShareGroup(id)
-            : try await admin.describeGroup(id, history: true)
+            : try await admin.describeGroup(id)
         let members = group.members.map {
             Self.member(
                 $0.id, instance: $0.instanceID, client: $0.clientID, host: $0.host,
@@ -155,7 +185,7 @@ extension Call {
         }
         return GroupState(
             state: group.state, assignor: group.assignor, epoch: group.epoch,
-            coordinator: group.coordinator.id, members: members, rebalances: group.history)
+            coordinator: group.coordinator.id, members: members)
     }
 
     /// Sends StreamsGroupDescribe itself, because `StreamsGroupDescription` omits hosts and repartition sinks.
@@ -203,7 +233,8 @@ extension Call {
             ])
         }
         return GroupState(
-            state: group.groupState, epoch: group.groupEpoch, coordinator: coordinator,
+            state: group.groupState, assignor: group.assignorName ?? "", epoch: group.groupEpoch,
+            coordinator: coordinator,
             members: members,
             streams: object([
                 "topologyEpoch": group.topology?.epoch, "subtopologies": subtopologies,

@@ -85,8 +85,11 @@ struct Route: Sendable {
         get("users") { try await $0.users() }
         get("quotas") { try await $0.quotas() }
         get("reassignments") { try await $0.reassignments() }
+        get("balancer") { try await $0.balancer() }
         get("connectors") { try await $0.connectors() }
         get("connector") { try await $0.connector() }
+        get("connector-plugins") { try await $0.connectorPlugins() }
+        get("connector-plugin") { try await $0.connectorPlugin() }
         get("schemas") { try await $0.schemas() }
         get("schema") { try await $0.schema() }
     }
@@ -124,6 +127,14 @@ struct Route: Sendable {
         post("quotas/set", .destructive { _ in "quota" }) { try await $0.setQuotas() }
         post("reassignments/start", .confirming("topic")) { try await $0.startReassignment() }
         post("reassignments/cancel", .confirming("topic")) { try await $0.cancelReassignment() }
+        // A validation makes the worker connect to the systems that the configuration names, so it counts as a change.
+        router.add(
+            "POST", "/api/connectors/validate",
+            Route(effect: .write) { .init(json: try await $0.validateConnector()) })
+        post("connectors/create", .confirming("name")) { try await $0.saveConnector(isNew: true) }
+        post("connectors/configure", .confirming("name")) {
+            try await $0.saveConnector(isNew: false)
+        }
         post("connectors/action", .destructive(Call.connectorConfirmation)) {
             try await $0.connectorAction()
         }

@@ -1,0 +1,100 @@
+internal import Bytes
+internal import HTTPRouting
+internal import Model
+internal import Ports
+internal import TextFormats
+
+/// One identity's client of a Connect worker's REST API.
+struct ConnectWorker: Sendable {
+    let url: String
+    let http: any HTTPTransport
+    let tls: TLSSettings
+    /// The user's credentials. The worker receives them only after it has responded with 401.
+    let authorization: String?
+
+    /// The URL without credentials, which identifies the Connect cluster in the console's API.
+    var name: String { ConnectorSecrets.withoutCredentials(url) }
+
+    /// Sends a request, and returns the body of a successful response.
+    func request(
+        _ method: String, _ path: [String], query: String? = nil, body: JSONValue? = nil
+    ) async throws(APIError) -> JSONValue {
+        // A URL cannot contain these names as a path segment.
+        if let segment = path.first(where: ["", ".", ".."].contains) {
+            throw APIError(.invalidRequest, "\"\(segment)\" is not a valid name.")
+        }
+        let target = path.map { PercentEncoding.encode($0) }.joined(separator: "/")
+        var request = HTTPClientRequest(
+            method: method,
+            url: url + (url.hasSuffix("/") ? "" : "/") + target + (query.map { "?" + $0 } ?? ""))
+        // A worker validates a configuration by connecting to the connector's external system.
+        (request.tls, request.connectTimeout) = (tls, .seconds(3))
+        request.timeout = .seconds(body == nil ? 15 : 25)
+        if let body {
+            request.body = SharedBytes(utf8: body.text())
+            request.headers.append(HTTPHeaderField("Content-Type", "application/json"))
+        }
+        var response = try await send(request)
+        if response.status == 401, let authorization {
+            request.headers.append(HTTPHeaderField("Authorization", authorization))
+            response = try await send(request)
+        }
+        return try Self.body(of: response)
+    }
+
+    /// Returns a connector's configuration, with its secrets.
+    func config(of connector: String) async throws(APIError) -> [String: String] {
+        let members = try await request("GET", ["connectors", connector, "config"]).members ?? []
+        return members.reduce(into: [:]) { $0[$1.name] = $1.value.string }
+    }
+
+    /// Returns the definitions of a plug-in's settings (KIP-769).
+    func definitions(of plugin: String) async throws(APIError) -> [JSONValue] {
+        try await request("GET", ["connector-plugins", plugin, "config"]).array ?? []
+    }
+
+    /// Returns the rules that hide the secrets of a connector with this configuration.
+    func secrets(of config: [String: String]) async throws(APIError) -> ConnectorSecrets {
+        var passwords: [JSONValue] = []
+        do {
+            if let plugin = config["connector.class"] {
+                passwords = try await definitions(of: plugin).filter {
+                    $0["type"]?.string == "PASSWORD"
+                }
+            }
+        } catch {
+            // The plug-in is not installed on this worker, or the worker predates KIP-769.
+            guard error.code == .notFound || error.code == .invalidRequest else { throw error }
+        }
+        return ConnectorSecrets(passwords: Set(passwords.compactMap { $0["name"]?.string }))
+    }
+
+    private static func body(of response: HTTPClientResponse) throws(APIError) -> JSONValue {
+        var body = JSONValue.null
+        do {
+            if !response.body.isEmpty { body = try JSONValue(parsing: response.body.utf8 ?? "") }
+        } catch {
+            if response.isSuccess {
+                throw APIError(.unavailable, "The worker's response is \(error).")
+            }
+        }
+        guard !response.isSuccess else { return body }
+        let codes: [Int: APIError.Code] = [
+            400: .invalidRequest, 401: .forbidden, 403: .forbidden, 404: .notFound, 409: .conflict,
+        ]
+        throw APIError(
+            codes[response.status] ?? .unavailable,
+            body["message"]?.string
+                ?? "The Connect worker responded with status \(response.status).")
+    }
+
+    private func send(_ request: HTTPClientRequest) async throws(APIError) -> HTTPClientResponse {
+        let result = await withCheckedContinuation { continuation in
+            http.send(request) { continuation.resume(returning: $0) }
+        }
+        do { return try result.get() } catch {
+            let cause = ConnectorSecrets.withoutCredentials("\(error)")
+            throw APIError(.unavailable, "The Connect worker did not respond: \(cause)")
+        }
+    }
+}

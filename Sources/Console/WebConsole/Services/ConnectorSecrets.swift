@@ -1,0 +1,41 @@
+/// The rules that hide the secrets in a connector's configuration. A worker returns them in clear text.
+struct ConnectorSecrets {
+    /// The text that replaces a secret.
+    static let mask = "[hidden]"
+
+    /// A setting whose name contains one of these words is a secret.
+    private static let words = [
+        "password", "passphrase", "secret", "token", "credential", "jaas", "authorization",
+        "header", "user.info", "private", "api.key", "access.key", "keystore.key",
+    ]
+    /// Shorter secrets are not replaced in messages, because they also occur in ordinary words.
+    private static let quotedLengthMin = 4
+
+    /// The settings that the connector's plug-in declares with the type PASSWORD.
+    let passwords: Set<String>
+
+    /// Returns the value of a setting as the console shows it.
+    func shown(_ name: String, _ value: String) -> String {
+        let isSecret =
+            passwords.contains(name)
+            || name != "header.converter" && Self.words.contains { name.lowercased().contains($0) }
+        return isSecret ? Self.mask : Self.withoutCredentials(value)
+    }
+
+    /// Returns a worker's message without the secrets of `config` that it quotes.
+    func removed(from message: String, config: [String: String]) -> String {
+        // One secret may contain another, so the longest is replaced first.
+        config.filter { $0.value.utf8.count >= Self.quotedLengthMin }
+            .sorted { $0.value.utf8.count > $1.value.utf8.count }
+            .reduce(message) { $0.replacing($1.value, with: shown($1.key, $1.value)) }
+    }
+
+    /// Hides the credentials in a URL or a connection string.
+    static func withoutCredentials(_ value: String) -> String {
+        if words.contains(where: { value.lowercased().contains($0 + "=") }) { return mask }
+        guard let scheme = value.firstRange(of: "://"),
+            let at = value[scheme.upperBound...].lastIndex(of: "@")
+        else { return value }
+        return value[..<scheme.upperBound] + mask + value[at...]
+    }
+}

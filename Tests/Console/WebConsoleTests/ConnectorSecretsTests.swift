@@ -1,0 +1,25 @@
+import Testing
+
+@testable import WebConsole
+
+struct ConnectorSecretsTests {
+    private let secrets = ConnectorSecrets(passwords: ["pin"])
+
+    @Test(arguments: [
+        ("pin", "1234", "[hidden]"), ("db.Password", "x", "[hidden]"),
+        ("url", "jdbc:postgresql://db/shop?password=x", "[hidden]"),
+        ("url", "https://ann:x@example/", "https://[hidden]@example/"),
+        ("header.converter", "StringConverter", "StringConverter"), ("topics", "orders", "orders"),
+    ])
+    func `a secret is recognized by its declared type, its name or its value`(
+        name: String, value: String, shown: String
+    ) {
+        #expect(secrets.shown(name, value) == shown)
+    }
+
+    @Test func `a message loses the secrets that it quotes`() {
+        let config = ["pin": "1234", "token": "123456", "topics": "orders"]
+        let message = secrets.removed(from: "123456 and 1234 in orders", config: config)
+        #expect(message == "[hidden] and [hidden] in orders")
+    }
+}
