@@ -179,6 +179,8 @@ struct LocalClusterLayout: Sendable {
             leader.imbalance.check.interval.seconds=3
             http.listener=127.0.0.1:\(node.httpPort)
             console.schema.registry.url=\(registryURL)
+            # The default address of a Connect worker, which `martlet up` does not start.
+            console.connect.urls=http://localhost:8083
 
             """
     }
