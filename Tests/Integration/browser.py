@@ -20,7 +20,8 @@ FIND_CONTROL = """
 const [selector, name] = arguments;
 const nameOf = (element) => element.getAttribute('aria-label')
   ?? (element.closest('label')?.querySelector('.field-label') ?? element.closest('label') ?? element).textContent;
-const scopes = [document.querySelector('dialog[open]') ?? document.querySelector('main'), document];
+const dialog = document.querySelector('dialog[open]');
+const scopes = dialog ? [dialog] : [document.querySelector('main'), document];
 return scopes.flatMap((scope) => [...scope?.querySelectorAll(selector) ?? []])
   .find((element) => !element.disabled && nameOf(element).trim() === name);
 """

@@ -3,8 +3,10 @@
 from browser import BrowserTestCase
 from certificates import encrypt
 from cluster import Cluster
+from console_client import ConsoleClient, code
 from console_data import SINGLE_NODE, commit, produce
 from logins import PASSWORDS, LoginCluster
+from schema_registry import Rest, record_schema, wait_until
 
 
 class Login(BrowserTestCase):
@@ -71,6 +73,8 @@ class Login(BrowserTestCase):
         for path, query in (["topics", "public"], {"tab": "configuration"}), (["acls"], {}), (["users"], {}):
             browser.go(*path, **query)
             browser.shows("You do not have permission")
+        browser.go("reassignments")
+        browser.shows("The balancer cannot be shown. This requires the DescribeConfigs permission")
 
     def test_an_acl_is_added_and_deleted(self):
         browser = self.browser
@@ -84,6 +88,58 @@ class Login(BrowserTestCase):
         browser.click("Delete the ACL: Allow User:carol the operation Read on Group prefix etl- from any host")
         browser.submit("Delete ACL")
         browser.shows_column("ACLs", "Principal", ["User:bob"])
+
+
+class Services(BrowserTestCase):
+    """The registry requires the user's password. Bob may read the topic `public` and the cluster's configs."""
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cluster = LoginCluster(1, **SINGLE_NODE, **{
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users": "User:node;User:ann"})
+        port = cluster.port_base + 70
+        cluster.nodes[1].write_config(
+            schema_registry_listeners=f"http://127.0.0.1:{port}", console_connect_urls="http://127.0.0.1:1")
+        cls.cluster = cls.start(cluster)
+        registry = Rest(port, f"ann:{PASSWORDS['ann']}")
+        wait_until(registry.is_up, "the registry")
+        for topic in "public", "secret":
+            cluster.tool("topics", "--create", "--topic", topic)
+            registry.register(f"{topic}-value", record_schema(topic.title(), "item"))
+        for grant in ["Read", "--topic", "public"], ["DescribeConfigs", "--cluster"]:
+            cluster.tool("acls", "--add", "--allow-principal", "User:bob", "--operation", *grant)
+
+    def open_as(self, user, *path, **query):
+        self.browser.driver.execute_cdp_cmd("Network.clearBrowserCookies", {})
+        self.open(self.cluster, *path, **query)
+        self.browser.fill({"SASL mechanism": "PLAIN", "User name": user, "Password": PASSWORDS[user]})
+        self.browser.click("Log in")
+
+    def test_a_user_sees_the_schemas_of_readable_topics_and_their_decoded_records(self):
+        browser = self.browser
+        self.open_as("ann", "schemas")
+        browser.shows_column("subjects", "Subject", ["public-value", "secret-value"])
+        browser.go("topics", "public", tab="records")
+        browser.click("Produce")
+        browser.submit("Produce", {"Value": '{"item": "tea"}', "Value format": "JSON, encoded with the schema"})
+
+        self.open_as("bob", "schemas")
+        browser.shows_column("subjects", "Subject", ["public-value"])
+        browser.click("public-value")
+        browser.shows('"Public"', "pre[aria-label=Schema]")
+        browser.go("topics", "public", tab="records")
+        browser.row("records", {"Value": '{ "item": "tea" }'})
+        browser.go("schemas", "secret-value")
+        browser.shows("You do not have permission")
+
+    def test_changing_a_connector_needs_the_alter_permission(self):
+        bob = ConsoleClient(self.cluster.http_port(1)).log_in("bob", PASSWORDS["bob"])
+        bob.wait("connectors", bool)
+        for route in "validate", "create", "configure":
+            result = bob.try_post(f"connectors/{route}", name="c", action="create", confirm="c")
+            self.assertEqual(code(result), "forbidden", route)
 
 
 class ReadOnly(BrowserTestCase):

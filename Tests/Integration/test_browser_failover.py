@@ -24,7 +24,7 @@ class Failover(BrowserTestCase):
         self.cluster.start()
 
     def tool(self, name, *arguments):
-        return run(name, "--bootstrap-server", self.cluster.bootstrap, *arguments).stdout
+        return run(name, *arguments, "--bootstrap-server", self.cluster.bootstrap).stdout
 
     def create_topic(self, name, assignment):
         self.tool("topics", "--create", "--topic", name, "--replica-assignment", assignment)
@@ -43,6 +43,9 @@ class Failover(BrowserTestCase):
         browser.shows("Healthy", ".page-title")
         self.broker_shows(2, "1 leader")
         browser.until("a leader's tile", lambda: self.has_tile(2, "accent-fill"))
+        # The navigation's link has another URL than the start page.
+        browser.go("cluster")
+        browser.until("a leader's tile", lambda: self.has_tile(2, "accent-fill"))
 
         self.cluster.nodes[2].kill()
         browser.until("the leader's path", lambda: browser.count(".move") == 1)
@@ -57,6 +60,8 @@ class Failover(BrowserTestCase):
         self.assertRegex(browser.element(".events p").text, r"[Bb]roker 2")
         browser.element("summary").click()
         browser.row("affected partitions", {"Topic": "orders", "Partition": "1", "Leader": "2 → 3"})
+        browser.go("brokers")
+        browser.row("quorum members", {"Node": "Node 2", "Role": "Follower Not fetching"})
         browser.go("doctor")
         browser.shows("2", ".finding h2")
 
@@ -102,8 +107,35 @@ class Failover(BrowserTestCase):
         browser.click("Reassign partition 0")
         browser.submit("Start reassignment", {"Brokers": "1, 3"})
         browser.go("reassignments")
-        browser.row("reassignments", {"Topic": "moving", "From brokers": "1, 2", "To brokers": "1, 3"})
+        browser.row("reassignments", {"Topic": "moving", "From brokers": "1, 2", "To brokers": "1, 3",
+                                      "Reason": "Manual"})
         browser.click("Cancel")
         browser.submit("Cancel the reassignment")
         browser.shows("No replicas are moving")
         self.assertRegex(self.tool("topics", "--describe", "--topic", "moving"), r"Replicas: 1,2\s")
+
+    def test_the_balancers_operations_and_moves_are_shown_and_drained_brokers_are_marked(self):
+        browser = self.browser
+        self.create_topic("large", "3")
+        produce(self.cluster, "large", [{"value": bytes(500_000)}] * 40)
+        self.open(self.cluster, "reassignments")
+        browser.shows("Balancer\nIdle\nSelf-balancing\nOff", ".figures")
+        self.tool("cluster", "drain", "--id", "3", "--throttle", "1024", "--no-wait")
+        browser.row("operations", {"Operation": "Drain", "Applies to": "Broker 3", "Status": "Replicas left: 1"})
+        browser.row("reassignments", {"Topic": "large", "From brokers": "3", "Reason": "Drain"})
+        browser.shows("1 KiB/s", ".figures")
+        browser.go("cluster")
+        self.broker_shows(3, "Draining")
+        self.tool("cluster", "drain", "--id", "3", "--throttle", "-1", "--no-wait")
+        self.broker_shows(3, "Drained")
+        self.tool("cluster", "decommission", "--id", "3", "--no-wait")
+        self.broker_shows(3, "Decommissioning")
+
+        browser.go("reassignments")
+        browser.until("the moves to end", lambda: browser.count("table") == 1)
+        command = browser.row("operations", {"Operation": "Decommission"})["To cancel"]
+        self.tool(*command.split()[1:])
+        self.tool("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config",
+                  "balancer.enable=true")
+        browser.shows("Self-balancing\nOn", ".figures")
+        self.assertEqual(browser.rows("operations"), [])

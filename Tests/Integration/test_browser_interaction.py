@@ -18,6 +18,14 @@ return arguments[0].map((pair) => [Math.max(...pair.map(luminance)) / Math.min(.
   .sort(([first], [second]) => first - second)[0];
 """
 
+# Returns the elements that must be visible without scrolling sideways, but are not.
+OUTSIDE_WINDOW = """
+return [...document.querySelectorAll('.card, .segmented, [aria-current], .record td')].filter((element) => {
+  const { left, right } = element.getBoundingClientRect();
+  return left < 0 || right > innerWidth;
+}).map((element) => element.innerText);
+"""
+
 
 class Interaction(BrowserTestCase):
     @classmethod
@@ -51,6 +59,25 @@ class Interaction(BrowserTestCase):
         browser.press(Keys.ENTER, "typed-gt", Keys.ENTER)
         browser.shows("typed-gt", "h1")
 
+    def test_the_focus_returns_to_the_button_after_a_dialog_with_two_steps(self):
+        browser = self.browser
+        self.open(self.cluster, "groups", "readers")
+        browser.row("offsets", {"Topic": "beta"})
+        self.tab_to("Reset offsets")
+        browser.press(Keys.ENTER)
+        browser.click("Preview")
+        browser.row("new offsets", {"Topic": "beta"})
+        browser.press(Keys.ESCAPE)
+        browser.until("the dialog to close", lambda: browser.count("dialog") == 0)
+        self.assertEqual(browser.focused(), "Reset offsets")
+
+    def test_every_page_fits_a_phone_and_shows_its_link_in_the_navigation(self):
+        browser = self.browser
+        browser.resize(390, 800)
+        self.addCleanup(browser.resize, 1440, 900)
+        for page in self.every_page():
+            self.assertEqual(browser.script(OUTSIDE_WINDOW), [], page)
+
     def test_shortcuts_open_the_help_the_filter_and_the_search(self):
         browser = self.browser
         self.open(self.cluster, "topics")
@@ -77,7 +104,8 @@ class Interaction(BrowserTestCase):
         browser.press(Keys.ENTER)
         browser.shows("beta", "h1")
 
-    def test_every_control_on_every_page_has_an_accessible_name(self):
+    def every_page(self):
+        """Opens one page after the other, and yields the location of each once it has loaded."""
         browser = self.browser
         self.open(self.cluster)
         browser.shows("Broker 1")
@@ -87,11 +115,15 @@ class Interaction(BrowserTestCase):
         for path, query in pages:
             browser.go(*path, **query)
             browser.until("the page", lambda: browser.count("h1") == 1 and browser.count(".loading") == 0)
-            nodes = browser.driver.execute_cdp_cmd("Accessibility.getFullAXTree", {})["nodes"]
+            yield path, query
+
+    def test_every_control_on_every_page_has_an_accessible_name(self):
+        for page in self.every_page():
+            nodes = self.browser.driver.execute_cdp_cmd("Accessibility.getFullAXTree", {})["nodes"]
             roles = {"button", "link", "textbox", "searchbox", "combobox", "checkbox", "table", "image", "application"}
             names = [node["name"]["value"] for node in nodes if node.get("role", {}).get("value") in roles]
-            self.assertGreater(len(names), len(links))
-            self.assertNotIn("", names, path)
+            self.assertGreater(len(names), self.browser.count(".sidebar nav a"))
+            self.assertNotIn("", names, page)
 
     def test_a_refresh_preserves_the_focus_typed_text_selection_and_scroll_position(self):
         browser = self.browser

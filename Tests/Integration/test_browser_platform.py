@@ -1,20 +1,22 @@
-"""The web console's pages for connectors, streams groups and schemas."""
+"""The web console's pages for connectors, streams groups, share groups and schemas."""
 
 import os
 import struct
+import subprocess
 
 from browser import BrowserTestCase
-from cluster import Cluster
+from cluster import BINARY, Cluster, run
 from console_data import SINGLE_NODE, produce, register_schema
 from standalone_worker import StandaloneWorker
 from streams_application import SETTINGS, Instance
+from swift_client import SETTINGS as CLIENT_SETTINGS
 
 
 class Platform(BrowserTestCase):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cluster = Cluster(1, **{**SETTINGS, **SINGLE_NODE})
+        cluster = Cluster(1, **{**CLIENT_SETTINGS, **SETTINGS, **SINGLE_NODE})
         cls.worker = StandaloneWorker(
             cluster, cluster.directory, cluster.port_base + 60, file_connector_directories=cluster.directory)
         cls.registry = f"http://127.0.0.1:{cluster.port_base + 70}"
@@ -38,6 +40,7 @@ class Platform(BrowserTestCase):
             browser.row("tasks", {"State": state})
         produce(self.cluster, "lines", [{"value": "not JSON"}])
         browser.shows("JSON", "pre[aria-label='Why task 0 failed']")
+        browser.shows("1 task failed", ".page-title")
         browser.click("Restart")
         browser.shows("The request to restart to-file was accepted")
         browser.click("Stop")
@@ -60,6 +63,40 @@ class Platform(BrowserTestCase):
         browser.element("path[aria-label='words-in to Subtopology 0']")
         browser.element("path[aria-label$='repartition to Subtopology 1']")
         browser.element("path[aria-label='Subtopology 1 to counts-changelog']")
+        browser.click("Rebalances")
+        browser.row("rebalances", {"Members": "1"})
+
+    def test_a_share_group_shows_its_lag_members_and_rebalances_and_is_reset_and_deleted(self):
+        browser, common = self.browser, ["--bootstrap-server", self.cluster.bootstrap]
+        self.cluster.create_topic("jobs")
+        produce(self.cluster, "jobs", [{"value": "x"}] * 3)
+        run("configs", *common, "--alter", "--group", "workers", "--add-config", "share.auto.offset.reset=earliest")
+        consumers = [subprocess.Popen([BINARY, "console-share-consumer", *common, "--topic", "jobs", "--group", "workers"],
+                                      stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for _ in range(2)]
+        for consumer in consumers:
+            self.addCleanup(consumer.wait)
+            self.addCleanup(consumer.kill)
+        self.open(self.cluster, "groups")
+        browser.row("groups", {"Group": "workers", "Type": "Share", "Members": "2", "Topics": "jobs"})
+        browser.click("workers")
+        self.assertNotIn("Member", browser.row("offsets", {"Start offset": "3", "Lag": "0"}))
+        browser.go("groups", "workers", tab="members")
+        browser.shows_column("members", "Assignment", ["jobs 0", "jobs 0"])
+        browser.click("Rebalances")
+        browser.row("rebalances", {"Members": "2"})
+
+        for consumer in consumers:
+            consumer.terminate()
+        browser.shows("Empty", ".page-title")
+        browser.click("Lag")
+        browser.click("Reset offsets")
+        browser.click("Preview")
+        browser.row("new offsets", {"Current": "3", "New": "0"})
+        browser.submit("Reset offsets")
+        browser.row("offsets", {"Start offset": "0", "Lag": "3"})
+        browser.click("Delete")
+        browser.submit("Delete group", {"Type workers to confirm": "workers"})
+        self.assertNotIn("workers", run("share-groups", *common, "--list").stdout)
 
     def test_a_subject_shows_its_versions_and_changes_and_records_are_decoded_and_encoded(self):
         browser = self.browser

@@ -16,7 +16,7 @@ function readable({ name, value }) {
 }
 
 function nameCell({ name, documentation }) {
-  return [h('code', name), documentation && h('span.value.documentation', documentation)];
+  return [h('code.value', name), documentation && h('span.value.documentation', documentation)];
 }
 
 function valueCell(config) {
@@ -27,7 +27,7 @@ function valueCell(config) {
 
 function sourceCell({ source, isDefault }) {
   const label = words(source).replace(/ config$/, '');
-  return isDefault ? h('span.muted', label) : badge('info', label, 'edit');
+  return isDefault ? h('span.muted', label) : badge('info', label);
 }
 
 /** `actions(config)` returns the buttons of a row. */

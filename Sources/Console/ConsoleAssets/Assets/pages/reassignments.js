@@ -9,6 +9,7 @@ import { fieldRow, numberField, parseIntegers, textField } from '../ui/fields.js
 import { button, card, pageHeader, topicLink, writes } from '../ui/layout.js';
 import { bar, emptyState, notice, whenLoaded } from '../ui/status.js';
 import { numberColumn, table } from '../ui/table.js';
+import { balancerStatus, liveBalancer, MOVE_REASONS } from './balancer.js';
 
 const brokersExcept = (replicas, excluded) => replicas.filter((id) => !excluded.includes(id)).join(', ');
 
@@ -17,25 +18,37 @@ const COLUMNS = [
   numberColumn('Partition', (row) => row.partition),
   { label: 'From brokers', value: (row) => brokersExcept(row.replicas, row.adding) },
   { label: 'To brokers', value: (row) => brokersExcept(row.replicas, row.removing) },
+  { label: 'Reason', value: (row) => row.reason },
   numberColumn('Progress', (row) => row.progress, (progress) => (
     progress === null ? UNKNOWN : h('span.with-bar', `${Math.floor(100 * progress)} %`, bar(progress, 1)))),
   { cell: (row) => button('Cancel', () => confirmCancellation(row), writes()) },
 ];
 
 export default function reassignmentsPage() {
+  const status = liveBalancer(2);
   return [
     pageHeader({
       title: 'Reassignments',
       description: 'Partitions whose replicas are moving between brokers.',
       actions: button('Reassign a partition', () => openReassignment({}), writes({ symbol: 'move', kind: 'primary' })),
     }),
-    card({}, whenLoaded(poll('reassignments', {}, 2), ({ reassignments }) => table({
-      label: 'reassignments', rows: reassignments, columns: COLUMNS,
+    balancerStatus(status),
+    card({ title: 'Moving partitions' }, whenLoaded(poll('reassignments', {}, 2), ({ reassignments }) => table({
+      label: 'reassignments', rows: withReasons(reassignments, status.data?.balancer), columns: COLUMNS,
       key: (row) => `${row.topic} ${row.partition}`, search: (row) => row.topic,
       empty: emptyState('move', 'No replicas are moving',
         ['To plan the moves for a whole cluster, run ', h('code', 'martlet cluster rebalance'), '.']),
     }))),
   ];
+}
+
+/** The reason is unknown if the balancer is. */
+function withReasons(reassignments, balancer) {
+  const moves = new Map(balancer?.moves.map((move) => [`${move.topic} ${move.partition}`, move]));
+  return reassignments.map((row) => {
+    const move = moves.get(`${row.topic} ${row.partition}`);
+    return { ...row, isPlanned: Boolean(move), reason: MOVE_REASONS[move?.reason] ?? (balancer ? 'Manual' : UNKNOWN) };
+  });
 }
 
 /** The argument holds the initial values of the form. */
@@ -62,10 +75,11 @@ export function openReassignment(initial) {
   });
 }
 
-function confirmCancellation({ topic, partition }) {
+function confirmCancellation({ topic, partition, isPlanned }) {
   confirmAction({
     title: 'Cancel the reassignment',
-    text: `Partition ${topic}-${partition} will keep its original replicas. The partial copies will be deleted.`,
+    text: `Partition ${topic}-${partition} will keep its original replicas. The partial copies will be deleted.`
+      + (isPlanned ? ' The balancer started this move, and will plan it again unless you cancel its operation.' : ''),
     action: 'Cancel the reassignment',
     submit: async () => {
       await post('reassignments/cancel', { topic, partition, confirm: topic });

@@ -69,6 +69,7 @@ export function loginPage() {
     ...credentialFields(mechanism),
     session.mechanisms.length > 1
       && selectField('SASL mechanism', 'mechanism', session.mechanisms.map((name) => [name, LABELS[name] ?? name]), {
+        hint: 'Select the mechanism that your Kafka clients use.',
         onchange: (event) => { form.mechanism = event.target.value; },
       }),
     form.error && notice('bad', form.error.message),

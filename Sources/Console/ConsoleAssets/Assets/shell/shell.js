@@ -8,7 +8,7 @@ import { href, route } from '../core/router.js';
 import { currentTheme, toggleTheme } from '../core/theme.js';
 import { closeDialog, dialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
-import { button, iconButton, pageHeader } from '../ui/layout.js';
+import { button, iconButton, navigationLink, pageHeader } from '../ui/layout.js';
 import { emptyState, notice, whenLoaded } from '../ui/status.js';
 import { toast, toasts } from '../ui/toast.js';
 import { loginPage } from './login.js';
@@ -92,7 +92,7 @@ function sidebar(selected) {
     h('button.search-button', { type: 'button', onclick: openSearch }, icon('search'), 'Go to…', h('kbd', 'Ctrl K')),
     h('nav', { 'aria-label': 'Main' }, SECTIONS.map((section) => [
       section.heading && h('div.nav-heading', section.heading),
-      h('a', { href: href([section.id]), 'aria-current': section === selected ? 'page' : null },
+      h('a', { href: href([section.id]), ...navigationLink(section === selected) },
         icon(section.symbol), section.label),
     ])),
     h('footer',

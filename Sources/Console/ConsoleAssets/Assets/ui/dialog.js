@@ -13,6 +13,8 @@ let nextID = 0;
 
 /** Opens a dialog whose content is `view()`, and replaces any other. `kind` is a class for its size. */
 export function openDialog(title, view, kind) {
+  // Closing returns the focus to the control that opened the first dialog, so the next dialog can return it there too.
+  document.querySelector('dialog')?.close();
   current = { id: nextID++, title, view, kind };
   redraw();
 }
@@ -68,8 +70,9 @@ export function submission(action) {
  * - `submit(values)` performs the action and returns a message. If it opens another dialog, it returns nothing.
  * - `typeToConfirm` is a name that the user must type before a destructive action is enabled.
  * - `obstacle` explains why the action is not possible, and disables it.
+ * - `back()` returns to the previous step.
  */
-export function openForm({ title, action, fields, submit, isDestructive, typeToConfirm, obstacle, kind }) {
+export function openForm({ title, action, fields, submit, isDestructive, typeToConfirm, obstacle, back, kind }) {
   let values = {};
   const form = submission(async (submitted) => {
     const opened = current;
@@ -87,6 +90,7 @@ export function openForm({ title, action, fields, submit, isDestructive, typeToC
       typeToConfirm && textField(['Type ', h('code', typeToConfirm), ' to confirm'], 'confirm'),
       form.error && notice('bad', form.error.message)),
     h('footer.dialog-footer',
+      back && button('Back', back, { kind: 'back', symbol: 'left' }),
       button('Cancel', closeDialog),
       h('button.button', {
         class: isDestructive ? 'danger' : 'primary',

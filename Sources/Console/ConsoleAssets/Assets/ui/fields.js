@@ -3,21 +3,24 @@
 import { h } from '../core/dom.js';
 import { icon } from './icons.js';
 
-function field(label, control, hint) {
+/** `hint` explains the control, and `error` explains why its value was rejected. */
+function field(label, control, { hint, error }) {
+  control.attributes['aria-invalid'] = error ? true : null;
   return h('label.field', { key: control.attributes.name },
-    h('span.field-label', label), control, hint && h('span.field-hint', hint));
+    h('span.field-label', label), control,
+    error && h('span.field-error', icon('bad'), error), hint && h('span.field-hint', hint));
 }
 
-export function textField(label, name, { hint, ...attributes } = {}) {
-  return field(label, h('input', { name, autocomplete: 'off', spellcheck: 'false', ...attributes }), hint);
+export function textField(label, name, { hint, error, ...attributes } = {}) {
+  return field(label, h('input', { name, autocomplete: 'off', spellcheck: 'false', ...attributes }), { hint, error });
 }
 
 export function numberField(label, name, attributes = {}) {
   return textField(label, name, { type: 'number', min: 0, ...attributes });
 }
 
-export function textArea(label, name, { hint, ...attributes } = {}) {
-  return field(label, h('textarea.mono', { name, rows: 3, spellcheck: 'false', ...attributes }), hint);
+export function textArea(label, name, { hint, error, ...attributes } = {}) {
+  return field(label, h('textarea.mono', { name, rows: 3, spellcheck: 'false', ...attributes }), { hint, error });
 }
 
 /** `options` is an array of values, or of `[value, label]` pairs. */
@@ -28,8 +31,8 @@ export function select(options, attributes) {
   }));
 }
 
-export function selectField(label, name, options, { hint, ...attributes } = {}) {
-  return field(label, select(options, { name, ...attributes }), hint);
+export function selectField(label, name, options, { hint, error, ...attributes } = {}) {
+  return field(label, select(options, { name, ...attributes }), { hint, error });
 }
 
 export function checkbox(label, checked, change) {

@@ -7,6 +7,9 @@ import { href, param, route } from '../core/router.js';
 import { icon } from './icons.js';
 import { toast } from './toast.js';
 
+/** The link that each row was last scrolled to. The user can scroll the row until the page changes. */
+const revealed = new WeakMap();
+
 /** The heading of a page. `parent` is the `{ label, path }` of the list that contains the page. */
 export function pageHeader({ title, parent, badges, description, actions }) {
   return h('header.page-header',
@@ -18,6 +21,17 @@ export function pageHeader({ title, parent, badges, description, actions }) {
     h('div.actions', actions));
 }
 
+/** The attributes of a link in a row that a narrow window scrolls. The link to the current page is kept in view. */
+export function navigationLink(isCurrent) {
+  const reveal = (link) => {
+    const row = link.parentElement;
+    if (!isCurrent || revealed.get(row) === link) return;
+    revealed.set(row, link);
+    row.scrollLeft = link.offsetLeft - row.offsetLeft - (row.clientWidth - link.offsetWidth) / 2;
+  };
+  return { 'aria-current': isCurrent ? 'page' : null, updated: reveal };
+}
+
 /** Links that select one of `entries`, each `{ id, label, count, view }`, followed by the selected entry's view. */
 export function tabs(entries) {
   const available = entries.filter(Boolean);
@@ -26,7 +40,7 @@ export function tabs(entries) {
     h('nav.tabs', { 'aria-label': 'Sections' }, available.map((entry) => h('a', {
       key: entry.id,
       href: href(route.path, { tab: entry === available[0] ? null : entry.id }),
-      'aria-current': entry === selected ? 'page' : null,
+      ...navigationLink(entry === selected),
     }, entry.label, entry.count > 0 && h('span.count', entry.count)))),
     h('div.stack', { key: selected.id }, selected.view()),
   ];
@@ -44,7 +58,7 @@ export function card({ title, description, actions }, ...content) {
 export function figures(entries) {
   return h('dl.figures', entries.map(({ label, value, note, tone }) => h('div.figure', { class: tone },
     h('dt', label),
-    h('dd', tone && icon(tone), h('strong', value ?? UNKNOWN), note && h('span.muted', note)))));
+    h('dd', tone && icon(tone), h('strong', value ?? UNKNOWN), note && note !== UNKNOWN && h('span.muted', note)))));
 }
 
 /** A list of `[label, value]` pairs. */
@@ -91,7 +105,7 @@ export const topicLink = (name, query) => h('a.name', { href: href(['topics', na
 export const groupLink = (id, query) => h('a.name', { href: href(['groups', id], query), title: id }, id);
 
 export function brokerLink(id) {
-  return id === null || id < 0 ? UNKNOWN : h('a', { href: href(['brokers', id]) }, `Broker ${id}`);
+  return id === null || id < 0 ? UNKNOWN : h('a.nowrap', { href: href(['brokers', id]) }, `Broker ${id}`);
 }
 
 /** Shows the first items, and the number of the others. */

@@ -52,7 +52,7 @@ function directoryTable(rows) {
   return table({
     label: 'log directories', rows, key: (row) => row.path, prefix: 'directory-',
     columns: [
-      { label: 'Path', cell: (row) => h('code', row.path) },
+      { label: 'Path', cell: (row) => h('code.value', row.path) },
       { label: 'Status', cell: (row) => (row.error ? badge('bad', row.error) : badge('good', 'Online')) },
       numberColumn('Size', (row) => row.size, bytes),
       { label: 'Disk in use', cell: diskUse, isNumeric: true },

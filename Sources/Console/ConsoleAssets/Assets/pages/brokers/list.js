@@ -8,6 +8,9 @@ import { numberColumn, table } from '../../ui/table.js';
 import { liveCluster } from '../cluster/model.js';
 import { brokerAddress, brokerBadges } from './badges.js';
 
+/** A healthy member of the quorum fetches at least twice a second. */
+const SILENCE_MAX_MS = 5000;
+
 export default function brokersPage() {
   return [
     pageHeader({ title: 'Brokers', description: 'The nodes of the cluster and their share of the partitions.' }),
@@ -46,6 +49,7 @@ function quorumCard({ quorum, time }) {
     ...quorum.voters.map((voter) => ({ ...voter, role: voter.id === quorum.leaderId ? 'Leader' : 'Follower' })),
     ...quorum.observers.map((observer) => ({ ...observer, role: 'Observer' })),
   ];
+  const isFetching = ({ lastFetch }) => lastFetch !== null && time - lastFetch < SILENCE_MAX_MS;
   const description = `Epoch ${quorum.epoch}, high watermark ${count(quorum.highWatermark)}`;
   return card({ title: 'Metadata quorum', description }, table({
     label: 'quorum members', rows, key: (row) => row.id, prefix: 'quorum-',
@@ -53,10 +57,11 @@ function quorumCard({ quorum, time }) {
       { label: 'Node', value: (row) => `Node ${row.id}` },
       {
         label: 'Role', value: (row) => row.role,
-        cell: ({ role }) => (role === 'Leader' ? badge('info', 'Active controller', 'cluster') : tag(role)),
+        cell: (row) => (row.role === 'Leader' ? badge('info', 'Active controller', 'cluster')
+          : h('span.inline-list', tag(row.role), !isFetching(row) && badge('warning', 'Not fetching'))),
       },
       numberColumn('Log end offset', (row) => (row.logEndOffset < 0 ? null : row.logEndOffset)),
-      numberColumn('Lag', (row) => row.lag),
+      numberColumn('Lag', (row) => (row.logEndOffset < 0 ? null : row.lag)),
       numberColumn('Time since last fetch', (row) => row.lastFetch && Math.max(0, time - row.lastFetch), duration),
     ],
   }));

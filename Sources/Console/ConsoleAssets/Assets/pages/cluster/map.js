@@ -88,6 +88,8 @@ function tiles(state, cluster, broker, layouts) {
     class: state.cursor?.brokerID === broker.id && 'has-selection',
     'aria-label': `Replicas on broker ${broker.id}. The arrow keys select a partition, and Enter opens its topic.`,
     mounted: (canvas) => {
+      // The state outlives the canvas when the URL changes between the two addresses of the overview.
+      drawing.isDone = false;
       state.canvases.set(broker.id, canvas);
       state.observer.observe(canvas);
       return () => {

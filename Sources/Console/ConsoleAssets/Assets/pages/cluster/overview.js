@@ -2,7 +2,7 @@
 
 import { post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
-import { byteRate, count, plural, rate } from '../../core/format.js';
+import { byteRate, count, plural, rate, sum } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
 import { href } from '../../core/router.js';
 import { memoize } from '../../core/view.js';
@@ -11,7 +11,7 @@ import { confirmAction } from '../../ui/dialog.js';
 import { brokerLink, button, card, figures, pageHeader, topicLink, writes } from '../../ui/layout.js';
 import { badge, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
-import { partitionBadge, replicaList } from '../topics/replicas.js';
+import { isInternal, partitionBadge, replicaList } from '../topics/replicas.js';
 import { eventList } from './events.js';
 import { partitionMap } from './map.js';
 import { isHealthy, liveCluster, partitionName } from './model.js';
@@ -61,11 +61,17 @@ function summary(cluster) {
       label: 'Controller', value: controllerId === null ? 'Unknown' : `Node ${controllerId}`,
       note: quorum && `epoch ${quorum.epoch}`, tone: lacksController(cluster) && 'bad',
     },
-    { label: 'Partitions', value: count(totals.partitions), note: `in ${plural(totals.topics, 'topic')}` },
+    { label: 'Partitions', value: count(totals.partitions), note: partitionsNote(cluster) },
     { label: 'Under-replicated', value: count(totals.underReplicated), tone: totals.underReplicated > 0 && 'warning' },
     { label: 'Offline', value: count(totals.offline), tone: totals.offline > 0 && 'bad' },
     { label: 'Records in', value: rate(latest('recordsPerSecond')), note: byteRate(latest('bytesPerSecond')) },
   ]);
+}
+
+/** The map and the list of topics omit internal topics by default, so their share of the total is stated. */
+function partitionsNote({ topics }) {
+  const internal = sum(topics.filter(isInternal), ({ partitions }) => partitions.length);
+  return internal > 0 ? `${count(internal)} internal` : `in ${plural(topics.length, 'topic')}`;
 }
 
 function latestEvents() {

@@ -2,48 +2,69 @@
 
 import { post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
-import { UNKNOWN, words } from '../../core/format.js';
+import { count, UNKNOWN, words } from '../../core/format.js';
 import { poll, refreshAll } from '../../core/resource.js';
 import { navigate, param } from '../../core/router.js';
 import { codeBlock } from '../../ui/code.js';
 import { confirmAction } from '../../ui/dialog.js';
 import { button, card, firstOf, pageHeader, properties, topicLink, writes } from '../../ui/layout.js';
-import { stateBadge, tag, whenLoaded } from '../../ui/status.js';
+import { notice, stateBadge, tag, whenLoaded } from '../../ui/status.js';
 import { table } from '../../ui/table.js';
 import { toast } from '../../ui/toast.js';
+import { connectorBadge } from './badge.js';
+import { openConnectorEditor } from './editor.js';
 
 export default function connectorPage(name) {
-  const target = { cluster: param('cluster'), name };
+  const target = { cluster: param('cluster', null), name };
   const resource = poll('connector', target, 2);
   const connector = resource.data;
   return [
     pageHeader({
       title: name,
       parent: { label: 'Connectors', path: ['connectors'] },
-      badges: connector && [stateBadge(connector.state), tag(words(connector.type))],
+      badges: connector && [connectorBadge(connector), tag(words(connector.type))],
       description: connector?.class,
       actions: connector && actions(target, connector.state),
     }),
-    whenLoaded(resource, content),
+    whenLoaded(resource, () => content(target.cluster, connector)),
   ];
 }
 
-function content({ trace, tasks, config, topics }) {
+function progressCell({ progress }) {
+  if (!progress) return UNKNOWN;
+  const { activity, completed, total } = progress;
+  // The total is an estimate, which the operation can exceed.
+  return `${activity}: ${count(completed)}${total > completed ? ` of about ${count(total)}` : ''}`;
+}
+
+function taskNotices({ id, retrying, warnings }) {
+  return [
+    retrying && notice('warning', h('strong', `Task ${id} is retrying. `), retrying),
+    warnings.map((warning) => notice('warning', h('strong', `Task ${id}: `), warning)),
+  ];
+}
+
+function content(cluster, connector) {
+  const { trace, tasks, config, topics } = connector;
+  const edit = button('Edit', () => openConnectorEditor(cluster, connector), writes({ symbol: 'edit' }));
   const failure = (title, text) => text && card({ title }, h('div.card-body', codeBlock(title, text)));
   const settings = Object.entries(config).map(([name, value]) => [h('code', name), h('code', value)]);
   return [
     failure('Why the connector failed', trace),
     tasks.map((task) => failure(`Why task ${task.id} failed`, task.trace)),
+    tasks.map(taskNotices),
     card({ title: 'Tasks' }, table({
       label: 'tasks', rows: tasks, key: (task) => task.id,
       columns: [
         { label: 'Task', value: (task) => `Task ${task.id}` },
         { label: 'State', value: (task) => task.state, cell: (task) => stateBadge(task.state) },
         { label: 'Worker', value: (task) => task.worker ?? UNKNOWN },
+        ...(tasks.some((task) => task.progress) ? [{ label: 'Progress', cell: progressCell }] : []),
       ],
     })),
-    card({ title: 'Topics' }, h('div.card-body', firstOf(topics, 50, topicLink))),
-    card({ title: 'Configuration' }, h('div.card-body', properties(settings))),
+    card({ title: 'Topics' }, h('div.card-body', topics.length > 0 ? firstOf(topics, 50, topicLink)
+      : h('p.muted', 'The worker has not reported a topic for this connector.'))),
+    card({ title: 'Configuration', actions: edit }, h('div.card-body', properties(settings))),
   ];
 }
 

@@ -5,36 +5,45 @@ import { h } from '../../core/dom.js';
 import { UNKNOWN, words } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
 import { href } from '../../core/router.js';
-import { card, pageHeader } from '../../ui/layout.js';
-import { badge, emptyState, notice, stateBadge, tag, whenLoaded } from '../../ui/status.js';
+import { button, card, pageHeader, writes } from '../../ui/layout.js';
+import { emptyState, tag, whenLoaded } from '../../ui/status.js';
 import { table } from '../../ui/table.js';
+import { connectorBadge } from './badge.js';
+import { openConnectorEditor, shortClassName } from './editor.js';
 
 export default function connectorsPage() {
   return [
     pageHeader({ title: 'Connectors' }),
     session.features.connect ? whenLoaded(poll('connectors', {}, 3), ({ clusters }) => clusters.map(clusterCard))
       : card({}, emptyState('connector', 'No Connect cluster is configured',
-        ['Set ', h('code', 'console.connect.urls'), ' to the REST address of a Connect worker.'])),
+        ['Set ', h('code', 'console.connect.urls'), ' to the REST address of a Connect worker, or pass ',
+          h('code', '--connect-url'), ' to ', h('code', 'martlet console'), '.'])),
   ];
 }
 
 function tasksCell({ tasks }) {
-  const inState = (state) => tasks.filter((task) => task.state === state).length;
-  return h('span.inline-list', `${inState('RUNNING')} of ${tasks.length} running`,
-    inState('FAILED') > 0 && badge('bad', `${inState('FAILED')} failed`));
+  return `${tasks.filter((task) => task.state === 'RUNNING').length} of ${tasks.length} running`;
+}
+
+function unavailable(error) {
+  return h('div', { role: 'alert' }, emptyState('connector', 'Connect is not available', error,
+    h('p.muted', 'Start a worker with ', h('code', 'martlet connect-standalone'), ' or ',
+      h('code', 'connect-distributed'), ', or correct ', h('code', 'console.connect.urls'), '.')));
 }
 
 function clusterCard({ url, error, connectors }, index) {
   const link = ({ name }) => h('a.name', { href: href(['connectors', name], { cluster: url }) }, name);
-  return card({ title: url }, error ? notice('bad', error) : table({
+  const actions = !error
+    && button('Create connector', () => openConnectorEditor(url), writes({ symbol: 'plus', kind: 'primary' }));
+  return card({ title: url, actions }, error ? unavailable(error) : table({
     label: 'connectors', rows: connectors, prefix: index > 0 ? `${index}-` : '',
     key: (row) => row.name, search: (row) => `${row.name} ${row.class}`,
-    empty: emptyState('connector', 'No connectors', ['Create one with ', h('code', 'martlet connect'), '.']),
+    empty: emptyState('connector', 'No connectors', 'A connector copies records between Kafka and another system.'),
     columns: [
       { label: 'Name', value: (row) => row.name, cell: link },
-      { label: 'State', value: (row) => row.state, cell: (row) => stateBadge(row.state) },
+      { label: 'State', value: (row) => row.state, cell: connectorBadge },
       { label: 'Type', value: (row) => row.type, cell: (row) => tag(words(row.type)) },
-      { label: 'Class', value: (row) => row.class?.split('.').at(-1) ?? UNKNOWN },
+      { label: 'Class', value: (row) => shortClassName(row.class) },
       { label: 'Tasks', cell: tasksCell },
       { label: 'Worker', value: (row) => row.worker ?? UNKNOWN },
     ],

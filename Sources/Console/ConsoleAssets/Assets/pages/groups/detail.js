@@ -24,7 +24,7 @@ export default function groupPage(id) {
       parent: { label: 'Groups', path: ['groups'] },
       badges: group && [stateBadge(group.state), tag(group.type)],
       actions: group && [
-        button('Delete', () => confirmDeleteGroup(id), writes({ symbol: 'trash' })),
+        button('Delete', () => confirmDeleteGroup(group), writes({ symbol: 'trash' })),
         button('Reset offsets', () => openOffsetReset(group), { symbol: 'sync' }),
       ],
     }),
@@ -39,6 +39,7 @@ export default function groupPage(id) {
 }
 
 const identifier = (text) => (text ? h('code.name', { title: text }, text) : h('span.muted', UNKNOWN));
+const shortIdentifier = (text) => h('span.short', identifier(text));
 
 function lagTab(group) {
   const chart = (label, name, format) => card({ title: label },
@@ -56,7 +57,9 @@ function lagTab(group) {
   ];
 }
 
-function offsetTable({ offsets }) {
+/** The members of a share group share its partitions, and acknowledge records instead of committing offsets. */
+function offsetTable({ type, offsets }) {
+  const isShared = type === 'Share';
   const nextRecordLink = ({ topic, partition, committed }) => (committed === null ? UNKNOWN : h('a', {
     href: href(['topics', topic], { tab: 'records', partition, from: 'offset', offset: committed }),
     title: 'Show the records that the group reads next',
@@ -68,15 +71,15 @@ function offsetTable({ offsets }) {
     columns: [
       { label: 'Topic', value: (row) => row.topic, cell: (row) => topicLink(row.topic) },
       numberColumn('Partition', (row) => row.partition),
-      { label: 'Member', value: (row) => row.member, cell: (row) => identifier(row.member) },
-      { ...numberColumn('Committed', (row) => row.committed), cell: nextRecordLink },
+      !isShared && { label: 'Member', value: (row) => row.member, cell: (row) => shortIdentifier(row.member) },
+      { ...numberColumn(isShared ? 'Start offset' : 'Committed', (row) => row.committed), cell: nextRecordLink },
       numberColumn('End offset', (row) => row.endOffset),
       ...lagColumns(offsets),
-    ],
+    ].filter(Boolean),
   });
 }
 
-function memberTable({ members, offsets }) {
+function memberTable({ type, members, offsets }) {
   const offsetsByMember = Map.groupBy(offsets, (row) => row.member);
   const assignment = (member) => member.partitions.map(({ topic, partitions }) => (
     h('span.value', topicLink(topic), ' ', h('span.muted', partitions.join(', ')))));
@@ -92,8 +95,8 @@ function memberTable({ members, offsets }) {
       },
       { label: 'Host', value: (member) => member.host },
       { label: 'Assignment', cell: assignment },
-      numberColumn('Lag', (member) => sum(offsetsByMember.get(member.id) ?? [], (row) => row.lag)),
-    ],
+      type !== 'Share' && numberColumn('Lag', (member) => sum(offsetsByMember.get(member.id) ?? [], (row) => row.lag)),
+    ].filter(Boolean),
   });
 }
 
@@ -118,11 +121,11 @@ function rebalanceTable({ rebalances }) {
   });
 }
 
-function confirmDeleteGroup(id) {
+function confirmDeleteGroup({ id, type }) {
   confirmAction({
     title: 'Delete group',
-    text: 'The group and its committed offsets will be deleted. Consumers that join it later start according to '
-      + 'auto.offset.reset.',
+    text: 'The group and its offsets will be deleted. Consumers that join it later start according to '
+      + `${type === 'Share' ? 'share.' : ''}auto.offset.reset.`,
     action: 'Delete group',
     typeToConfirm: id,
     submit: async ({ confirm }) => {

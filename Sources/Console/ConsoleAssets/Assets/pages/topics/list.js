@@ -1,5 +1,6 @@
 // All topics, with their size, throughput and consumer groups.
 
+import { session } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { byteRate, bytes, compact, count, rate, sum } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
@@ -23,7 +24,7 @@ const COLUMNS = [
   numberColumn('Size', (topic) => topic.size, bytes),
   numberColumn('Records in', (topic) => topic.recordsPerSecond, rate),
   numberColumn('Bytes in', (topic) => topic.bytesPerSecond, byteRate),
-  { label: 'Read by', cell: (topic) => h('span.nowrap', firstOf(topic.groups, 1, groupLink)) },
+  { label: 'Read by', cell: (topic) => h('span.nowrap.short', firstOf(topic.groups, 1, groupLink)) },
 ];
 
 export default function topicsPage() {
@@ -50,7 +51,7 @@ function content({ topics, sampledAt }) {
     card({}, table({
       label: 'topics', rows, columns: COLUMNS, key: (topic) => topic.name, search: (topic) => topic.name,
       controls: checkbox('Internal topics', showsInternal, (internal) => setParams({ internal })),
-      empty: emptyState('topic', 'No topics', 'The cluster has no topics that you may describe.',
+      empty: emptyState('topic', 'No topics', session.user && 'The cluster has no topics that you may describe.',
         button('Create your first topic', openCreateTopic, writes({ symbol: 'plus' }))),
     })),
   ];

@@ -1,0 +1,94 @@
+"""The web console's forms that create a connector and edit its configuration."""
+
+import json
+import os
+
+from selenium.webdriver import Keys
+
+from browser import BrowserTestCase
+from cluster import Cluster
+from console_data import SINGLE_NODE
+from standalone_worker import StandaloneWorker
+
+
+class ConnectorEditor(BrowserTestCase):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cluster = Cluster(1, **SINGLE_NODE)
+        cls.worker = StandaloneWorker(
+            cluster, cluster.directory, cluster.port_base + 60, file_connector_directories=cluster.directory)
+        cluster.nodes[1].write_config(console_connect_urls=cls.worker.url)
+        cls.cluster = cls.start(cluster)
+        cls.addClassCleanup(cls.worker.kill)
+        cls.worker.start()
+        cluster.create_topic("lines")
+        cls.sink = {"connector.class": "FileStreamSink", "topics": "lines",
+                    "file": os.path.join(cluster.directory, "out")}
+
+    def stored(self, name):
+        return self.worker.request("GET", f"/connectors/{name}/config")[1]
+
+    def rejected_fields(self):
+        return self.browser.until("the errors", lambda: self.browser.script("""
+            const fields = [...document.querySelectorAll('[aria-invalid=true]')];
+            return Object.fromEntries(fields.map((field) => [field.name, field.nextSibling.textContent]));"""))
+
+    def test_the_form_shows_the_workers_errors_at_their_fields_and_creates_the_connector_after_a_review(self):
+        browser = self.browser
+        self.open(self.cluster, "connectors")
+        browser.click("Create connector")
+        browser.shows("FileStreamSinkConnector", "dialog")
+        browser.fill({"Name": "typed", "Connector class": "FileStreamSinkConnector", "file": self.sink["file"],
+                      "topics": "lines", "tasks.max": "many"})
+        browser.click("Validate")
+        self.assertEqual(list(errors := self.rejected_fields()), ["tasks.max"])
+        self.assertIn("tasks.max", errors["tasks.max"])
+        browser.until("the focus on the error", lambda: browser.focused().startswith("tasks.max"))
+        browser.fill({"tasks.max": "1", "Find a setting": "tolerance", "errors.tolerance": "all"})
+        browser.click("Validate")
+        browser.row("changed settings", {"Setting": "errors.tolerance", "Value": "all"})
+        self.assertNotIn("typed", self.worker.request("GET", "/connectors")[1])
+        browser.click("Back")
+        browser.click("Validate")
+        browser.submit("Create connector")
+        browser.row("connectors", {"Name": "typed", "Tasks": "1 of 1 running"})
+        self.assertEqual(self.stored("typed"), self.sink | {
+            "name": "typed", "tasks.max": "1", "errors.tolerance": "all",
+            "connector.class": "org.apache.kafka.connect.file.FileStreamSinkConnector"})
+
+    def test_pasted_json_creates_a_connector_and_invalid_json_is_kept(self):
+        browser = self.browser
+        self.open(self.cluster, "connectors")
+        browser.click("Create connector")
+        browser.click("JSON")
+        browser.fill({"Configuration": '{"name": '})
+        browser.click("Form")
+        self.assertEqual(list(self.rejected_fields()), ["json"])
+        config = self.sink | {"errors.retry.timeout": 2**53 + 1, "note": "<img src=x>"}
+        browser.fill({"Configuration": json.dumps({"name": "pasted", "config": config})})
+        browser.click("Form")
+        browser.click("Validate")
+        browser.row("changed settings", {"Setting": "note", "Value": "<img src=x>"})
+        browser.submit("Create connector")
+        self.assertEqual(self.stored("pasted"), config | {"name": "pasted", "errors.retry.timeout": str(2**53 + 1)})
+
+    def test_an_edit_keeps_hidden_secrets_and_the_concurrent_change_of_another_setting(self):
+        browser = self.browser
+        config = self.sink | {"name": "edited", "kept.password": "hunter2", "old.password": "hunter3", "unused": "x",
+                              "other.url": "https://ann:hunter4@example/", "query": "two\nlines"}
+        self.worker.create("edited", config)
+        self.open(self.cluster, "connectors", "edited")
+        browser.click("Edit")
+        browser.fill({"old.password": "hunter5", "unused": "", "other.url": "https://[hidden]@elsewhere/"})
+        browser.click("Validate")
+        self.assertIn("Enter the whole value", self.rejected_fields()["other.url"])
+        browser.fill({"other.url": "https://[hidden]@example/"})
+        browser.press(Keys.ENTER)
+        browser.shows_column("changed settings", "Setting", ["old.password", "unused"])
+        self.assertNotIn("hunter", browser.driver.page_source)
+        self.worker.create("edited", config | {"tasks.max": "2"})
+        browser.submit("Save and restart")
+        del config["unused"]
+        self.assertEqual(self.stored("edited"), config | {"old.password": "hunter5", "tasks.max": "2"})
+        self.assertEqual(browser.focused(), "Edit")
