@@ -74,7 +74,7 @@ class Login(BrowserTestCase):
             browser.go(*path, **query)
             browser.shows("You do not have permission")
         browser.go("reassignments")
-        browser.shows("The balancer cannot be shown. This requires the DescribeConfigs permission")
+        browser.shows("The balancer cannot be shown. This requires the Describe and DescribeConfigs")
 
     def test_an_acl_is_added_and_deleted(self):
         browser = self.browser
@@ -91,7 +91,7 @@ class Login(BrowserTestCase):
 
 
 class Services(BrowserTestCase):
-    """The registry requires the user's password. Bob may read the topic `public` and the cluster's configs."""
+    """The registry requires the user's password. Bob may read the topic `public`."""
 
     @classmethod
     def setUpClass(cls):
@@ -108,8 +108,7 @@ class Services(BrowserTestCase):
         for topic in "public", "secret":
             cluster.tool("topics", "--create", "--topic", topic)
             registry.register(f"{topic}-value", record_schema(topic.title(), "item"))
-        for grant in ["Read", "--topic", "public"], ["DescribeConfigs", "--cluster"]:
-            cluster.tool("acls", "--add", "--allow-principal", "User:bob", "--operation", *grant)
+        cluster.tool("acls", "--add", "--allow-principal", "User:bob", "--operation", "Read", "--topic", "public")
 
     def open_as(self, user, *path, **query):
         self.browser.driver.execute_cdp_cmd("Network.clearBrowserCookies", {})
@@ -135,8 +134,12 @@ class Services(BrowserTestCase):
         browser.shows("You do not have permission")
 
     def test_changing_a_connector_needs_the_alter_permission(self):
+        grant = ["--allow-principal", "User:bob", "--operation", "Describe", "--operation", "DescribeConfigs"]
+        self.cluster.tool("acls", "--add", *grant, "--cluster")
+        self.addCleanup(self.cluster.tool, "acls", "--remove", "--force", *grant, "--cluster")
         bob = ConsoleClient(self.cluster.http_port(1)).log_in("bob", PASSWORDS["bob"])
         bob.wait("connectors", bool)
+        self.assertEqual(bob.get("balancer")["balancer"]["phase"], "idle")
         for route in "validate", "create", "configure":
             result = bob.try_post(f"connectors/{route}", name="c", action="create", confirm="c")
             self.assertEqual(code(result), "forbidden", route)

@@ -71,8 +71,8 @@ class Platform(BrowserTestCase):
         self.cluster.create_topic("jobs")
         produce(self.cluster, "jobs", [{"value": "x"}] * 3)
         run("configs", *common, "--alter", "--group", "workers", "--add-config", "share.auto.offset.reset=earliest")
-        consumers = [subprocess.Popen([BINARY, "console-share-consumer", *common, "--topic", "jobs", "--group", "workers"],
-                                      stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for _ in range(2)]
+        command = [BINARY, "console-share-consumer", *common, "--topic", "jobs", "--group", "workers"]
+        consumers = [subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for _ in range(2)]
         for consumer in consumers:
             self.addCleanup(consumer.wait)
             self.addCleanup(consumer.kill)

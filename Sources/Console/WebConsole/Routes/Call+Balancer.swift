@@ -16,10 +16,7 @@ extension Call {
 
     func balancer() async throws -> JSONValue {
         let topology = try await view.topology.value()
-        guard topology.allowsOnCluster(.describeConfigs) else {
-            throw APIError(
-                .forbidden, "This requires the DescribeConfigs permission on the cluster.")
-        }
+        try requireOnCluster(.describeConfigs, in: topology)
         var failure: ClientError?
         for broker in topology.upBrokers.prefix(Self.balancerBrokersMax) {
             do {

@@ -5,8 +5,8 @@ internal import TextFormats
 
 /// The routes about Connect. They call the REST API of the configured workers and no other URL.
 ///
-/// Connect has no ACLs of its own, so these routes require an ACL on the Kafka cluster: DescribeConfigs to read, and
-/// Alter to change a connector.
+/// Connect has no ACLs of its own, so these routes require an ACL on the Kafka cluster: Describe and
+/// DescribeConfigs to read, and Alter to change a connector.
 extension Call {
     func connectors() async throws -> JSONValue {
         var clusters: [JSONValue] = []
@@ -103,6 +103,15 @@ extension Call {
         return worker
     }
 
+    /// Throws unless the user may perform `operation`, which is Alter or DescribeConfigs, on the Kafka cluster.
+    func requireOnCluster(_ operation: AclOperation, in topology: Topology) throws(APIError) {
+        guard !topology.allowsOnCluster(operation) else { return }
+        // A broker reports the allowed operations only to a user with Describe, which Alter implies.
+        let names =
+            operation == .alter ? "Alter permission" : "Describe and DescribeConfigs permissions"
+        throw APIError(.forbidden, "This requires the \(names) on the cluster.")
+    }
+
     /// Returns the configured workers, if the user may perform `operation` on the Kafka cluster.
     private func workers(for operation: AclOperation) async throws -> [ConnectWorker] {
         guard !settings.connectURLs.isEmpty else {
@@ -111,10 +120,7 @@ extension Call {
                 "No Connect worker is configured. Set console.connect.urls, or pass --connect-url to "
                     + "martlet console.")
         }
-        guard try await view.topology.value().allowsOnCluster(operation) else {
-            let name = operation == .alter ? "Alter" : "DescribeConfigs"
-            throw APIError(.forbidden, "This requires the \(name) permission on the cluster.")
-        }
+        try requireOnCluster(operation, in: try await view.topology.value())
         return settings.connectURLs.map {
             ConnectWorker(
                 url: $0, http: http, tls: settings.serviceTLS, authorization: identity.authorization

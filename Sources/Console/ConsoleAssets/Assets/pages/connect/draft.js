@@ -64,7 +64,7 @@ export class Draft {
     }
   }
 
-  /** The body of `POST /api/connectors/validate`. Its `config` holds the changed settings, and null for removed ones. */
+  /** The body of `POST /api/connectors/validate`. `config` holds the changed settings. A removed one is null. */
   request() {
     const changed = [...new Set([...this.original.keys(), ...this.values.keys()])]
       .filter((name) => this.values.get(name) !== this.original.get(name));
@@ -82,7 +82,7 @@ const isObject = (value) => value !== null && typeof value === 'object' && !Arra
 
 function parseSettings(text) {
   // A number keeps the digits of its source, because JavaScript rounds large ones.
-  const parsed = JSON.parse(text, (_, value, context) => (typeof value === 'number' ? context?.source ?? value : value));
+  const parsed = JSON.parse(text, (_, value, context) => (typeof value === 'number' && context?.source) || value);
   if (!isObject(parsed)) throw new Error('The configuration must be a JSON object.');
   const settings = isObject(parsed.config) ? { name: parsed.name ?? null, ...parsed.config } : parsed;
   return Object.entries(settings).filter(([, value]) => value !== null).map(([name, value]) => {
