@@ -1,4 +1,4 @@
-"""The web console's forms that create a connector and edit its configuration."""
+"""The web console's forms that create and edit a connector, and the problems that its tasks report."""
 
 import json
 import os
@@ -92,3 +92,13 @@ class ConnectorEditor(BrowserTestCase):
         del config["unused"]
         self.assertEqual(self.stored("edited"), config | {"old.password": "hunter5", "tasks.max": "2"})
         self.assertEqual(browser.focused(), "Edit")
+
+    def test_a_task_that_cannot_reach_its_database_shows_the_cause_and_its_warnings(self):
+        self.addCleanup(self.worker.delete, "unreachable")
+        self.worker.create("unreachable", {
+            "connector.class": "PostgresConnector", "database.hostname": "127.0.0.1", "database.port": "1",
+            "database.user": "ann", "database.dbname": "shop", "topic.prefix": "shop", "table.whitelist": "public.old"})
+        self.open(self.cluster, "connectors", "unreachable")
+        self.browser.shows("table.whitelist is ignored", ".notice")
+        self.browser.shows("Task 0 is retrying", ".notice")
+        self.browser.shows("1 task retrying", ".page-title")

@@ -74,7 +74,7 @@ class WithoutAuthentication(unittest.TestCase):
         self.assertEqual(self.console.send("GET", "/", If_None_Match=self.console.headers["ETag"]), (304, b""))
 
     def test_a_destructive_action_needs_its_confirmation(self):
-        for route, body, expected in CHANGES[2:]:
+        for route, body, expected in (change for change in CHANGES if change[2]):
             for confirmation in {}, {"confirm": "other"}:
                 status, answer = self.console.try_post(route, **body, **confirmation)
                 self.assertEqual((status, answer["error"]["expected"]), (428, expected), route)
