@@ -342,7 +342,8 @@ let connect: [Target] = [
     module(
         "ConnectHTTP", in: "Connect",
         uses: [
-            "Bytes", "Configuration", "ConnectAPI", "ConnectConverters", "HTTPClient",
+            "Bytes", "Configuration", "ConnectAPI", "ConnectConverters", "ConnectTime",
+            "HTTPClient",
             "HTTPRouting", "Model", "Platform", "Ports",
         ]),
     module(
@@ -373,7 +374,7 @@ let connect: [Target] = [
         "ConnectMirror", in: "Connect",
         uses: [
             "Bytes", "Model", "TextFormats", "InternalRecords", "Records", "Patterns", "Client",
-            "ClientAdmin", "ClientSetup", "ConnectAPI", "ConnectRuntime",
+            "ClientAdmin", "ClientSetup", "Configuration", "ConnectAPI", "ConnectRuntime",
         ]),
     module(
         "ConnectPlugins", in: "Connect",

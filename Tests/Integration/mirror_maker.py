@@ -1,6 +1,8 @@
 """A dedicated MirrorMaker process, either Martlet's or Apache Kafka's, and the clients that its tests use."""
 
+import contextlib
 import os
+import signal
 import struct
 import subprocess
 import tempfile
@@ -55,6 +57,14 @@ class MirrorMaker:
     def terminate(self):
         self.process.terminate()
         return self.process.wait(180)
+
+    @contextlib.contextmanager
+    def suspended(self):
+        self.process.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.process.send_signal(signal.SIGCONT)
 
     def log(self):
         with open(self.log_path, errors="replace") as file:

@@ -1,12 +1,13 @@
 """Tests MirrorMaker 2 between two clusters: replication, consumer failover, crashes, security and bad input."""
 
 import json
+import re
 import tempfile
 import threading
 import unittest
 
 from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.admin import NewPartitions
+from confluent_kafka.admin import NewPartitions, NewTopic
 
 from cluster import PORT_BASE, Cluster, run
 from databases import eventually
@@ -67,8 +68,8 @@ class Replication(TwoClusters):
         self.assertEqual(contents(self.b, "A.orders"), contents(self.a, "orders"))
         self.assertEqual(mirror.terminate(), 0)
         stored = {m.key(): m.value() for m in self.b.read("mm2-offsets.A.internal")}
-        self.assertEqual(stored[b'["MirrorSourceConnector",{"cluster":"A","partition":1,"topic":"orders"}]'],
-                         b'{"offset":1}')
+        self.assertRegex(stored[b'["MirrorSourceConnector",{"cluster":"A","partition":1,"topic":"orders"}]'],
+                         rb'^{"offset":1,"topic_id":"[-\w]{22}"}$')
 
     def test_new_topics_partitions_and_settings_follow_and_filters_apply(self):
         self.source.create_topic("orders", 1, retention_ms=9000000, message_timestamp_type="LogAppendTime")
@@ -190,10 +191,10 @@ class ConsumerFailover(TwoClusters):
         mirror.wait("the checkpoint", lambda: self.b.checkpoint("idle", "A.orders") == (0, 0))
 
 
-class Crashes(TwoClusters):
+class ContinuousLoad(TwoClusters):
     def produce_continuously(self, partitions):
         """Writes 0, 1, 2 and so on to each partition. Returns a function that stops it and returns the numbers."""
-        self.source.create_topic("orders", partitions)
+        self.a.admin.create_topics([NewTopic("orders", partitions)])["orders"].result(60)
         stopping, sent = threading.Event(), []
 
         def write():
@@ -218,6 +219,8 @@ class Crashes(TwoClusters):
             before = max(self.b.numbers("A.orders", partition), default=0)
             mirror.wait("progress", lambda: max(self.b.numbers("A.orders", partition), default=0) > before + 100)
 
+
+class Crashes(ContinuousLoad):
     def test_no_record_is_lost_when_the_mirror_and_both_brokers_are_killed(self):
         stop, mirror = self.produce_continuously(2), self.start_mirror()
         for crash in (lambda: (mirror.kill(), mirror.start()), lambda: self.target.kill_and_restart(120),
@@ -314,6 +317,24 @@ class Security(TwoClusters):
         mirror.wait("the group's offset", lambda: self.b.committed("billing", "A.orders") == 3)
         self.assertIn("checkpointsNotLoaded", mirror.log())
 
+    def test_a_topic_that_the_user_may_not_read_appears_in_the_status_and_stalls_no_other_topic(self):
+        for topic in "denied", "orders":
+            self.source.tool("topics", "--create", "--topic", topic)
+            self.a.produce(topic, [0])
+        self.source.tool("acls", "--add", "--allow-principal", "User:bob", "--operation", "All", "--topic", "*")
+        denial = ["--deny-principal", "User:bob", "--operation", "Read", "--topic", "denied"]
+        self.source.tool("acls", "--add", *denial)
+        mirror = self.start_mirror({**self.LOGIN, **listener(0), "A.sasl.jaas.config": plain("bob", PASSWORDS["bob"])},
+                                   ["--clusters", "B"])
+        mirror.wait("the status", lambda: "denied-0" in mirror.get("/A/B/connectors/MirrorSourceConnector/status")[1])
+        for number in range(1, 4):
+            self.a.produce("orders", [number])
+            mirror.wait("the other topic", lambda: number in self.b.numbers("A.orders"))
+        self.source.tool("acls", "--remove", "--force", *denial)
+        mirror.wait("the copy", lambda: self.b.numbers("A.denied") == [0])
+        mirror.wait("the warning to disappear",
+                    lambda: "denied-0" not in mirror.get("/A/B/connectors/MirrorSourceConnector/status")[1])
+
     def test_wrong_credentials_are_reported_without_the_password(self):
         wrong = plain("ann", "not-the-password")
         mirror = self.start_mirror({**self.LOGIN, "B.sasl.jaas.config": wrong})
@@ -394,6 +415,23 @@ class InvalidFiles(unittest.TestCase):
         mirror.wait_for_log("IdentityReplicationPolicy cannot detect cycles.")
         self.assertEqual(mirror.terminate(), 0)
 
+    def test_an_unknown_setting_at_any_level_causes_a_warning_with_the_nearest_name(self):
+        nearest = {"A->B.topic": "A->B.topics", "replication.factr": "replication.factor",
+                   "topics.blacklist": "topics.exclude", "A->B.groups.blacklist": "A->B.groups.exclude",
+                   "A.consumer.isolation.levle": "A.consumer.isolation.level", "task.max": "tasks.max",
+                   "A.sasl.mechanisms": "A.sasl.mechanism", "B.security.protocl": "B.security.protocol",
+                   "A->B.producer.linger.ms": "A->B.producer.override.linger.ms",
+                   "A->B.source.consumer.ssl.keystore.locaton": "A->B.source.consumer.ssl.keystore.location"}
+        known = {"A->B.source.consumer.fetch.min.bytes": 1, "A->B.producer.override.linger.ms": 1,
+                 "B.producer.buffer.memory": 1 << 20, "A.ssl.endpoint.identification.algorithm": "",
+                 "A.admin.request.timeout.ms": 9000, "A->B.transaction.boundary": "poll"}
+        mirror = MirrorMaker(self, {**flow_settings("127.0.0.1:1", "127.0.0.1:2"), **dict.fromkeys(nearest, 1), **known,
+                                    "A->B.colour": "red"}).start()
+        mirror.wait_for_log("The setting topics.blacklist")
+        self.assertEqual(mirror.terminate(), 0)
+        pattern = r"The setting (\S+) (?:has no effect|applies only to offset syncs)\.(?: Did you mean (\S+)\?)?"
+        self.assertEqual(dict(re.findall(pattern, mirror.log())), {**nearest, "A->B.colour": ""})
+
 
 class OnAConnectWorker(TwoClusters):
     def test_the_source_connector_is_validated_and_its_offsets_can_be_changed(self):
@@ -415,7 +453,7 @@ class OnAConnectWorker(TwoClusters):
             self.assertEqual(status, 400)
             self.assertIn(message, body["message"])
         worker.create("m", config)
-        worker.wait("m", lambda: worker.offset("m") == {"offset": 3}, "the stored offset")
+        worker.wait("m", lambda: worker.offset("m").get("offset") == 3, "the stored offset")
         worker.request("PUT", "/connectors/m/stop")
         eventually(lambda: not worker.request("GET", "/connectors/m/status")[1]["tasks"], "the tasks to stop")
 

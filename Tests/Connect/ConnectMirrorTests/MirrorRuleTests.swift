@@ -81,4 +81,16 @@ struct MirrorRuleTests {
         }
         #expect([100, 500, .max].map(history.translate) == [nil, 0, 1])
     }
+
+    @Test func `syncs contradict only the checkpoints from before the target lost records`() {
+        var history = OffsetSyncHistory()
+        for (upstream, downstream) in [(100, 0), (200, 100)] as [(Int64, Int64)] {
+            history.add(upstream: upstream, downstream: downstream)
+        }
+        let checkpoints: [(Int64, Int64)] = [
+            (50, 0), (150, 1), (200, 100), (900, 101), (50, 50), (200, 101), (900, 102),
+        ]
+        let contradicted = checkpoints.map { history.contradicts(upstream: $0, downstream: $1) }
+        #expect(contradicted == [false, false, false, false, true, true, true])
+    }
 }

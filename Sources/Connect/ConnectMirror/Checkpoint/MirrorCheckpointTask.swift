@@ -14,7 +14,7 @@ final class MirrorCheckpointTask: SourceTask {
     private let (source, target): (MirrorCluster, MirrorCluster)
     private let topicFilter: NameFilter
     private let syncReader: InternalTopicReader<OffsetSync>
-    /// The offset syncs by source partition.
+    /// The offset syncs by target partition.
     private var histories: [TopicPartition: OffsetSyncHistory] = [:]
     /// The last checkpoint of each of the task's groups, by target partition.
     private var checkpoints: [Identifier: [TopicPartition: MirrorCheckpoint]]
@@ -67,8 +67,14 @@ final class MirrorCheckpointTask: SourceTask {
     }
 
     private func receive(_ sync: OffsetSync) {
-        histories[sync.partition, default: OffsetSyncHistory()]
+        histories[flow.remotePartition(sync.partition), default: OffsetSyncHistory()]
             .add(upstream: sync.upstream, downstream: sync.downstream)
+    }
+
+    /// Returns true if the target partition has lost records since the checkpoint, which would now skip later ones.
+    private func isOutdated(_ checkpoint: MirrorCheckpoint) -> Bool {
+        histories[checkpoint.partition]?
+            .contradicts(upstream: checkpoint.upstream, downstream: checkpoint.downstream) ?? false
     }
 
     /// Appends a record for each checkpoint that has changed. Returns false if some group could not be read.
@@ -101,7 +107,8 @@ final class MirrorCheckpointTask: SourceTask {
         return isComplete
     }
 
-    /// Translates a group's offsets. A checkpoint moves backwards only if the group has moved backwards.
+    /// Translates a group's offsets. A checkpoint moves backwards only if the group has moved backwards, or if
+    /// it is outdated.
     private func newCheckpoints(of group: Identifier, _ offsets: Offsets) throws(ConnectError)
         -> [MirrorCheckpoint]
     {
@@ -109,11 +116,13 @@ final class MirrorCheckpointTask: SourceTask {
         for (partition, committed) in offsets.sorted(by: { $0.key < $1.key })
         where try topicFilter.accepts(partition.topic.text) {
             let upstream = committed.offset.rawValue
-            guard let downstream = histories[partition]?.translate(upstream) else { continue }
-            let remote = TopicPartition(flow.remoteTopic(partition.topic), partition.partition)
-            if let last = checkpoints[group]?[remote], upstream >= last.upstream,
-                downstream <= last.downstream
-            {
+            let remote = flow.remotePartition(partition)
+            let last = checkpoints[group]?[remote]
+            let mustReplace = last.map(isOutdated) ?? false
+            // Without a sync, only the start of the partition is certain to skip nothing.
+            guard let downstream = histories[remote]?.translate(upstream) ?? (mustReplace ? 0 : nil)
+            else { continue }
+            if let last, !mustReplace, upstream >= last.upstream, downstream <= last.downstream {
                 continue
             }
             found.append(
@@ -127,7 +136,7 @@ final class MirrorCheckpointTask: SourceTask {
     /// Commits the checkpoints of groups that have no members in the target cluster. An offset never moves backwards,
     /// because the group may have made progress there (KIP-545).
     private func commitInTarget() throws(ConnectError) -> Bool {
-        let groups = Array(checkpoints.filter { !$0.value.isEmpty })
+        let groups = Array(try committableCheckpoints().filter { !$0.value.isEmpty })
         let results = try target.performEach("commit group offsets", for: groups) { admin, group in
             do {
                 guard try await admin.describeGroup(group.key).members.isEmpty else { return }
@@ -151,6 +160,21 @@ final class MirrorCheckpointTask: SourceTask {
             context.log.warn("groupOffsetsNotCommitted", ["group": group.key, "cause": "\(error)"])
         }
         return isComplete
+    }
+
+    /// Returns the checkpoints that are not outdated and lie within their target partitions. A recreated partition has
+    /// no offset sync until it receives a record, and an offset beyond its end would skip the records that follow.
+    private func committableCheckpoints() throws(ConnectError)
+        -> [Identifier: [TopicPartition: MirrorCheckpoint]]
+    {
+        let partitions = Set(checkpoints.values.flatMap(\.keys))
+        guard !partitions.isEmpty else { return [:] }
+        let ends = try target.endOffsets(of: partitions.sorted())
+        return checkpoints.mapValues { group in
+            group.filter {
+                $0.value.downstream <= ends[$0.key]?.rawValue ?? -1 && !isOutdated($0.value)
+            }
+        }
     }
 
     var needsRecordCommits: Bool { true }

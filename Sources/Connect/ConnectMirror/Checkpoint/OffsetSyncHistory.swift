@@ -49,4 +49,13 @@ struct OffsetSyncHistory {
         syncs.last { $0.upstream <= upstream }
             .map { $0.downstream + ($0.upstream == upstream ? 0 : 1) }
     }
+
+    /// Returns true if the syncs show that an earlier translation would now skip records, because the target partition
+    /// was recreated or truncated.
+    func contradicts(upstream: Int64, downstream: Int64) -> Bool {
+        if let unread = syncs.first(where: { $0.upstream >= upstream }) {
+            return unread.downstream < downstream
+        }
+        return syncs.last.map { $0.downstream + 1 < downstream } ?? false
+    }
 }

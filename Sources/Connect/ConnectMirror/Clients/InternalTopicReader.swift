@@ -73,11 +73,23 @@ final class InternalTopicReader<Record: MirrorRecord> {
 }
 
 extension TaskConsumer {
+    /// The limit on the errors that one call of `chunks` skips.
+    private static let skippedErrorsMax = 10_000
+
     /// Returns fetched data, which is empty after `timeout` or an interruption.
-    func chunks(from cluster: MirrorCluster, for timeout: Duration, _ interruption: Interruption)
-        throws(ConnectError) -> [FetchedChunk]
-    {
-        switch try poll(for: timeout, takesRecords: true, interruption) {
+    ///
+    /// - Parameter tolerates: Returns true for an error that must not keep the data of other partitions waiting. The
+    ///   consumer returns errors before data, and keeps retrying the partitions that have failed.
+    func chunks(
+        from cluster: MirrorCluster, for timeout: Duration, _ interruption: Interruption,
+        tolerates: (ClientError) -> Bool = { _ in false }
+    ) throws(ConnectError) -> [FetchedChunk] {
+        var event = try poll(for: timeout, takesRecords: true, interruption)
+        for _ in 0..<Self.skippedErrorsMax {
+            guard case .failed(let error) = event, tolerates(error) else { break }
+            event = try poll(for: .zero, takesRecords: true, interruption)
+        }
+        switch event {
         case .chunks(let chunks): return chunks
         case .rebalance: return []
         case .failed(.offsetOutOfRange(let partition, let offset)):

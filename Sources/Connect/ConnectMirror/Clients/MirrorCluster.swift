@@ -161,6 +161,27 @@ struct MirrorCluster {
         return Dictionary(topics.map { ($0.name, $0.partitions.count) }) { $1 }
     }
 
+    /// Returns the end offsets of those partitions that exist. It logs other errors and omits their partitions.
+    func endOffsets(of partitions: [TopicPartition]) throws(ConnectError) -> [TopicPartition:
+        Offset]
+    {
+        let results = try perform("read end offsets") { admin in
+            try await admin.listOffsets(partitions.map { ($0, .latest) })
+        }
+        var ends: [TopicPartition: Offset] = [:]
+        for entry in results {
+            switch entry.result {
+            case .success(let end): ends[entry.partition] = end.offset
+            case .failure(.rejected(.unknownTopicOrPartition, _)): continue
+            case .failure(let error):
+                context.log.warn(
+                    "endOffsetNotRead",
+                    ["cluster": alias, "partition": entry.partition, "cause": error])
+            }
+        }
+        return ends
+    }
+
     /// Creates a compacted topic with one partition, unless it exists.
     ///
     /// If the cluster rejects the request, this method only logs it, as Kafka does. The topic may be created in another

@@ -32,6 +32,15 @@ struct MirrorMakerConfig {
         (ConnectorSetting.common + MirrorSetting.source + MirrorSetting.checkpoint
             + MirrorSetting.heartbeat).entries.map(\.name))
 
+    private static let topLevel = SettingScope(
+        names: connectorNames.union(SettingScope.workerNames.filter(isWorkerSetting))
+            .union([clustersKey.name, restKey.name, "security.protocol", "bootstrap.servers"]),
+        prefixes: workerPrefixes.filter { !["task.", "worker."].contains($0) }
+            + ["plugin.", "metric"],
+        advice:
+            "A worker's or client's setting needs a prefix such as 'B.', and a flow's setting needs one such "
+            + "as 'A->B.', with aliases from clusters.")
+
     let clusters: [String]
     let hasInternalREST: Bool
     private let raw: Settings
@@ -91,9 +100,7 @@ struct MirrorMakerConfig {
             "connector.client.config.override.allowlist": ClusterSettings.tokenURLSetting,
         ]
         settings.merge(self.settings(ofCluster: flow.target)) { $1 }
-        settings.merge(
-            raw.filter { name, _ in Self.workerPrefixes.contains(where: name.hasPrefix) }
-        ) { $1 }
+        settings.merge(raw.filter { Self.isWorkerSetting($0.key) }) { $1 }
         // The REST server falls back to the top-level TLS settings, not to those of the target cluster.
         if raw.withPrefix("listeners.https.").isEmpty {
             for (name, value) in raw.withPrefix("ssl.") {
@@ -122,6 +129,10 @@ struct MirrorMakerConfig {
         return settings
     }
 
+    private static func isWorkerSetting(_ name: String) -> Bool {
+        workerPrefixes.contains(where: name.hasPrefix)
+    }
+
     private static func isConnectorSetting(_ name: String) -> Bool {
         connectorNames.contains(name) || name.hasPrefix("config.providers")
             || name.hasPrefix("replication.policy")
@@ -130,33 +141,35 @@ struct MirrorMakerConfig {
 
     /// Messages about settings that are valid but probably not intended.
     var warnings: [String] {
-        let scopes = (clusters + allFlows.map(\.description)).map { $0 + "." }
-        let used = scopes + Self.workerPrefixes + ["plugin.", "metric"]
-        var warnings = raw.keys.sorted().filter { name in
-            ![Self.clustersKey.name, Self.restKey.name].contains(name) && !isConnectionSetting(name)
-                && !Self.isConnectorSetting(name) && !used.contains(where: name.hasPrefix)
-        }.map {
-            "The setting \($0) has no effect. A worker's or client's setting needs a prefix such as 'B.', and "
-                + "a flow's setting needs one such as 'A->B.', with aliases from clusters."
+        let scopes =
+            clusters.map { ($0 + ".", SettingScope.cluster) }
+            + allFlows.map { ("\($0).", SettingScope.flow) }
+        var warnings = raw.keys.sorted().compactMap { name in
+            let scope = scopes.filter { name.hasPrefix($0.0) }.max { $0.0.count < $1.0.count }
+            return (scope?.1 ?? Self.topLevel).warning(for: name, prefix: scope?.0 ?? "")
         }
         if !allFlows.contains(where: isEnabled) {
             warnings.append(
                 "No topic is mirrored. Enable a flow with a setting such as A->B.enabled=true.")
         }
-        let policy = MirrorSetting.policy.name
-        func keepsNames(_ flow: Flow) -> Bool {
-            isEnabled(flow)
-                && (raw["\(flow).\(policy)"] ?? raw[policy])?.contains("IdentityReplicationPolicy")
-                    == true
-        }
-        for flow in allFlows
-        where flow.source < flow.target && keepsNames(flow)
-            && keepsNames(Flow(source: flow.target, target: flow.source))
-        {
+        for flow in allFlows where flow.source < flow.target {
+            guard let cause = causeOfCycles(in: flow),
+                causeOfCycles(in: Flow(source: flow.target, target: flow.source)) != nil
+            else { continue }
             warnings.append(
-                "IdentityReplicationPolicy cannot detect cycles. A topic that both \(flow) and the opposite "
-                    + "flow select is copied back and forth without end.")
+                "\(cause) cannot detect cycles. A topic that both \(flow) and the opposite flow select is "
+                    + "copied back and forth without end.")
         }
         return warnings
+    }
+
+    /// Returns the reason why the names of an enabled flow's copies do not show their origin, if there is one.
+    private func causeOfCycles(in flow: Flow) -> String? {
+        func value(_ name: String) -> String? { raw["\(flow).\(name)"] ?? raw[name] }
+        guard isEnabled(flow) else { return nil }
+        if value(MirrorSetting.policy.name)?.contains("IdentityReplicationPolicy") == true {
+            return "IdentityReplicationPolicy"
+        }
+        return value(MirrorSetting.separator.name) == "" ? "A policy with an empty separator" : nil
     }
 }

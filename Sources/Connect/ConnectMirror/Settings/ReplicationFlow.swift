@@ -28,6 +28,10 @@ struct ReplicationFlow: Sendable {
         Identifier(policy.remoteTopic(topic.text, from: sourceAlias))
     }
 
+    func remotePartition(_ partition: TopicPartition) -> TopicPartition {
+        TopicPartition(remoteTopic(partition.topic), partition.partition)
+    }
+
     var checkpointsTopic: Identifier { Identifier(policy.checkpointsTopic(source: sourceAlias)) }
 
     // MARK: The source and checkpoint connectors

@@ -34,7 +34,11 @@ struct ReplicationPolicy: Sendable {
 
     /// Returns true if the topic's records came from the cluster `alias`. Mirroring them there would form a cycle.
     func hasPassed(through alias: String, _ topic: String) -> Bool {
-        route(of: topic).aliases.contains(alias[...])
+        let aliases = route(of: topic).aliases
+        guard !aliases.isEmpty else { return false }
+        // An alias may contain the separator, and then spans several parts of the name.
+        let parts = alias.split(separator: separator, omittingEmptySubsequences: false)
+        return aliases.indices.contains { aliases[$0...].starts(with: parts) }
     }
 
     private func hasPrefixes(_ topic: String) -> Bool {

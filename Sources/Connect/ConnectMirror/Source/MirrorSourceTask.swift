@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Client
+internal import ClientAdmin
 internal import ConnectAPI
 internal import ConnectRuntime
 internal import InternalRecords
@@ -8,11 +9,16 @@ internal import Records
 
 /// The task that reads some partitions of the source cluster. The worker writes its records to the target cluster.
 ///
-/// The stored offset of a partition is that of its last mirrored record, as in Kafka.
+/// The stored offset of a partition is that of its last mirrored record, as in Kafka. It also has the topic's ID,
+/// because the offsets of a deleted topic do not apply to a new topic with the same name (decision 0135).
 final class MirrorSourceTask: SourceTask {
     /// The interval at which the last record of each partition gets an offset sync, in addition to each commit.
     private static let syncInterval = Duration.seconds(10)
     private static let metricsInterval = Duration.seconds(1)
+    /// The longest time without fetched data after which the task checks that the source cluster responds.
+    private static let idleTimeMax = Duration.seconds(30)
+    private static let reachabilityTimeout = Duration.seconds(5)
+    private static let topicIDKey = "topic_id"
 
     private final class PartitionState {
         let upstream: TopicPartition
@@ -20,6 +26,10 @@ final class MirrorSourceTask: SourceTask {
         let remoteTopic: String
         /// The offset at which the next fetched data should start, or nil before the first record.
         var nextOffset: Offset?
+        /// The ID of the topic that `nextOffset` refers to. It is nil after an offset that Kafka's connector stored.
+        var topicID: String?
+        /// The ID of the deleted topic, which a broker with stale metadata may still report.
+        var formerTopicID: String?
         var selector = OffsetSyncSelector()
         var (records, bytes, recordAge, latency): (Int64, Int64, Int64, Int64) = (0, 0, 0, 0)
 
@@ -40,7 +50,14 @@ final class MirrorSourceTask: SourceTask {
     private let (pollTimeout, lagMax): (Duration, Int64)
     private let byPartition: [TopicPartition: PartitionState]
     private let byKey: [SourcePartition: PartitionState]
+    private let topics: [Identifier]
+    /// Whether `auto.offset.reset` is `none`, so that the task fails when source records may have been deleted.
+    private let isStrict: Bool
+    private let idleTime: Duration
+    private var topicIDs: [Identifier: TopicID] = [:]
     private var (nextSync, nextMetrics) = (Duration.zero, Duration.zero)
+    private var lastContact: Duration
+    private var partitionErrors: PartitionErrors
 
     init(_ flow: ReplicationFlow, partitions: [TopicPartition], context: any SourceTaskContext)
         throws(ConnectError)
@@ -50,29 +67,43 @@ final class MirrorSourceTask: SourceTask {
         let states = Set(partitions).sorted().map { PartitionState($0, flow) }
         byPartition = Dictionary(uniqueKeysWithValues: states.map { ($0.upstream, $0) })
         byKey = Dictionary(states.map { ($0.key, $0) }) { $1 }
+        topics = Array(Set(partitions.map(\.topic)))
+        idleTime = min(Self.idleTimeMax, .milliseconds(flow.config[MirrorSetting.adminTimeout]))
+        lastContact = context.uptime
+        partitionErrors = PartitionErrors(cluster: flow.sourceAlias, context: context)
         let stored = try context.offsets(for: states.map(\.key))
         for state in states {
             guard let last = stored[state.key]?["offset"]?.integer, (0..<Int64.max).contains(last)
             else { continue }
             state.nextOffset = Offset(last + 1)
+            state.topicID = stored[state.key]?[Self.topicIDKey]?.string
         }
         syncs =
             flow.config[MirrorSetting.emitsOffsetSyncs]
             ? try OffsetSyncWriter(flow, context: context) : nil
         source = try MirrorCluster(.source, of: flow, context: context)
+        isStrict = try ClusterSettings(flow: flow, side: .source).consumer().offsetReset == .none
+        consumer = try source.makeConsumer("replication-consumer")
         // With auto.offset.reset=none, a partition that has never been mirrored still needs a start.
-        var start = StartPosition.current
-        consumer = try source.makeConsumer("replication-consumer") {
-            if $0.offsetReset == .none { start = .reset(.earliest) }
-        }
+        let start: StartPosition = isStrict ? .reset(.earliest) : .current
         consumer.assign(
             states.map { ($0.upstream, $0.nextOffset.map(StartPosition.offset) ?? start) })
     }
 
     func poll() throws(ConnectError) -> [SourceRecord] {
         try keepAlive()
+        partitionErrors.expire()
+        let fetched = Result { () throws(ConnectError) in
+            try consumer.chunks(from: source, for: pollTimeout, context.interruption) {
+                partitionErrors.record($0)
+            }
+        }
+        // The check follows the fetch, so the IDs are at least as recent as the data. It also explains a fetch error.
+        let rewound = try rewindRecreatedTopics()
+        let chunks = try fetched.get()
+        if chunks.isEmpty { try checkSourceIfIdle() } else { lastContact = context.uptime }
         var records: [SourceRecord] = []
-        for chunk in try consumer.chunks(from: source, for: pollTimeout, context.interruption) {
+        for chunk in chunks where !rewound.contains(chunk.partition) {
             guard let state = byPartition[chunk.partition] else { continue }
             warnIfReset(state, to: chunk.firstOffset)
             state.nextOffset = chunk.nextOffset
@@ -86,12 +117,62 @@ final class MirrorSourceTask: SourceTask {
         return records
     }
 
+    /// Restarts the partitions whose topic has a new ID from their beginning, and returns them.
+    private func rewindRecreatedTopics() throws(ConnectError) -> Set<TopicPartition> {
+        let current: [Identifier: TopicID]
+        // The consumer has already passed the fetched data, so an error requires a restart of the task.
+        do { current = try consumer.topicIDs(of: topics) } catch {
+            throw ConnectError(.failed, error.message, remedy: error.remedy)
+        }
+        guard exchange(&topicIDs, with: current) != current else { return [] }
+        var rewound: Set<TopicPartition> = []
+        for (partition, state) in byPartition.sorted(by: { $0.key < $1.key }) {
+            guard let id = current[partition.topic]?.description, id != state.formerTopicID,
+                let former = exchange(&state.topicID, with: id), former != id
+            else { continue }
+            guard !isStrict else {
+                throw ConnectError(
+                    .fatal,
+                    "Topic \(partition.topic) was deleted and created again in cluster \(source.alias). Its "
+                        + "last records may not have been mirrored.",
+                    remedy:
+                        "To mirror the new topic, set the consumer's auto.offset.reset to earliest."
+                )
+            }
+            context.log.warn(
+                "sourceTopicRecreated",
+                ["partition": partition, "formerTopicId": former, "topicId": id])
+            (state.formerTopicID, state.nextOffset) = (former, nil)
+            consumer.seekToBeginning(of: partition)
+            rewound.insert(partition)
+        }
+        return rewound
+    }
+
+    /// Throws a retriable error, which appears in the task's status, while the source cluster is unreachable. The
+    /// consumer retries without reporting an error, so an outage would otherwise look like idle topics.
+    private func checkSourceIfIdle() throws(ConnectError) {
+        guard context.uptime - lastContact >= idleTime else { return }
+        do {
+            try source.perform("reach a broker") {
+                [limit = min(idleTime, Self.reachabilityTimeout)] in
+                try await $0.waitUntilReachable(within: limit)
+            }
+        } catch {
+            guard error.kind != .interrupted else { throw error }
+            throw ConnectError(
+                .retriable, error.message,
+                remedy: "Check the brokers of cluster \(source.alias) and the network.")
+        }
+        lastContact = context.uptime
+    }
+
     private func warnIfReset(_ state: PartitionState, to offset: Offset) {
         guard let expected = state.nextOffset, expected != offset else { return }
         let cause =
             offset > expected
             ? "The source cluster deleted records before they were mirrored."
-            : "The source partition was truncated or recreated."
+            : "The source partition was truncated."
         context.log.warn(
             "sourceOffsetReset",
             [
@@ -110,9 +191,11 @@ final class MirrorSourceTask: SourceTask {
             headers: record.headers.map {
                 Header(String(decoding: $0.key.array, as: UTF8.self), value($0.value))
             })
-        return SourceRecord(
-            sourcePartition: state.key, sourceOffset: ["offset": .int64(record.offset.rawValue)],
-            record: copy)
+        let position = Value.int64(record.offset.rawValue)
+        let offset: SourceOffset =
+            state.topicID.map { ["offset": position, topicIDKey: .string($0)] }
+            ?? ["offset": position]
+        return SourceRecord(sourcePartition: state.key, sourceOffset: offset, record: copy)
     }
 
     var needsRecordCommits: Bool { true }

@@ -1,0 +1,119 @@
+internal import Configuration
+internal import ConnectAPI
+internal import ConnectRuntime
+internal import TextFormats
+
+/// The settings that have an effect at one level of `mm2.properties`: at the top, after a cluster's alias, or after the
+/// name of a flow. Kafka ignores all other settings silently.
+struct SettingScope {
+    let names: Set<String>
+    /// The prefixes of settings whose names are free or depend on a plug-in.
+    let prefixes: [String]
+    /// The sentence for a setting that resembles no known one.
+    let advice: String
+
+    /// Returns a warning if a setting has no effect. `name` includes `prefix`, which selects this scope.
+    func warning(for name: String, prefix: String) -> String? {
+        let own = String(name.dropFirst(prefix.count))
+        if names.contains(own) || prefixes.contains(where: own.hasPrefix) { return nil }
+        let start = "The setting \(name) has no effect."
+        if let security = Self.securityName(in: own) {
+            // The table lacks some settings of clients, so only a name that resembles another one is reported.
+            guard !Self.securityNames.contains(security),
+                let near = Self.nearest(to: security, in: Self.securityNames, limit: 2)
+            else { return nil }
+            return "\(start) Did you mean \(name.dropLast(security.count))\(near)?"
+        }
+        let override = own.replacing("producer.", with: "producer.override.")
+        if names.contains(override) {
+            return
+                "The setting \(name) applies only to offset syncs. Did you mean \(prefix)\(override)?"
+        }
+        // KIP-629 renamed these settings, and Kafka 4.0 removed their former names.
+        let current = own.replacing(".blacklist", with: ".exclude")
+        let near = Self.nearest(to: current, in: names, limit: min(own.utf8.count / 4, 3))
+        return "\(start) \(near.map { "Did you mean \(prefix)\($0)?" } ?? advice)"
+    }
+
+    /// Returns the end of a name that starts with `ssl.` or `sasl.`, if only the name of a client precedes it.
+    private static func securityName(in name: String) -> String? {
+        let qualifiers: Set<Substring> = [
+            "source", "target", "cluster", "consumer", "producer", "admin", "override",
+        ]
+        let words = name.split(separator: ".").drop(while: qualifiers.contains)
+        return words.first == "ssl" || words.first == "sasl" ? words.joined(separator: ".") : nil
+    }
+
+    private static func nearest(to name: String, in names: Set<String>, limit: Int) -> String? {
+        names.compactMap { known in
+            EditDistance.optimalStringAlignment.between(name, known, limit: limit).map {
+                ($0, known)
+            }
+        }.min { $0 < $1 }?.1
+    }
+}
+
+extension SettingScope {
+    private static let securityNames = Set(
+        Settings.broker.map(\.name).filter(isConnectionSetting) + ["sasl.mechanism"])
+    private static let connectionNames = ["bootstrap.servers", "security.protocol"]
+    /// The settings that `ClientSetup` reads for all clients, for a consumer without a group, and for a producer.
+    private static let clientNames = [
+        "client.id", "request.timeout.ms", "default.api.timeout.ms", "retry.backoff.ms",
+        "retry.backoff.max.ms", "reconnect.backoff.ms", "reconnect.backoff.max.ms",
+        "metadata.max.age.ms", "socket.connection.setup.timeout.ms",
+    ]
+    private static let consumerNames = [
+        "isolation.level", "fetch.min.bytes", "fetch.max.wait.ms", "fetch.max.bytes",
+        "max.partition.fetch.bytes", "check.crcs", "client.rack", "auto.offset.reset",
+    ]
+    private static let producerNames = [
+        "acks", "enable.idempotence", "batch.size", "linger.ms", "buffer.memory", "max.block.ms",
+        "delivery.timeout.ms", "max.request.size", "max.in.flight.requests.per.connection",
+        "compression.type", "transaction.timeout.ms",
+    ]
+    static let workerNames = (WorkerSetting.common + WorkerSetting.distributed).entries.map(\.name)
+
+    /// Returns the names of the settings of the three kinds of clients, such as `consumer.client.id`.
+    private static func roleNames(before prefix: String = "", after infix: String = "") -> [String]
+    {
+        let roles = ["consumer": consumerNames, "producer": producerNames, "admin": []]
+        return roles.flatMap { role, own in
+            (connectionNames + clientNames + own).map { "\(prefix)\(role).\(infix)\($0)" }
+        }
+    }
+
+    private static let converterPrefixes = [
+        "key.converter.", "value.converter.", "header.converter.",
+    ]
+
+    static let cluster = SettingScope(
+        names: Set(workerNames + connectionNames + clientNames + roleNames()),
+        prefixes: converterPrefixes + [
+            "offset.storage.", "config.storage.", "status.storage.", "config.providers",
+            "listeners.https.", "inter.worker.", "plugin.", "metric",
+        ],
+        advice: "Neither a worker nor a client of MirrorMaker reads it.")
+
+    static let flow: SettingScope = {
+        let tables = [
+            ConnectorSetting.common, ConnectorSetting.source, MirrorSetting.source,
+            MirrorSetting.checkpoint, MirrorSetting.heartbeat,
+        ]
+        var names = Set(tables.flatMap(\.entries).map(\.name))
+        names.formUnion(roleNames() + roleNames(after: "override."))
+        // These reach only the producer of offset syncs, although users intend them for the mirrored records.
+        names.subtract(producerNames.map { "producer.\($0)" })
+        for side in MirrorSetting.Side.allCases {
+            names.formUnion(roleNames(before: "\(side)."))
+            names.formUnion(connectionNames.map { "\(side).cluster.\($0)" })
+        }
+        return SettingScope(
+            names: names,
+            prefixes: converterPrefixes + [
+                "transforms.", "predicates.", "topic.creation.", "config.providers",
+                "config.action.", "metric",
+            ],
+            advice: "No connector of MirrorMaker reads it.")
+    }()
+}

@@ -1,0 +1,50 @@
+internal import Client
+internal import ConnectAPI
+internal import Model
+
+/// The recent errors of source partitions that a task cannot read, such as a missing ACL. The task continues with its
+/// other partitions, and shows these errors as warnings in its status.
+struct PartitionErrors {
+    private static let countMax = 20
+    /// The time after which an error counts as resolved. The consumer repeats a persistent error far more often.
+    private static let lifetime = Duration.seconds(15)
+
+    private let context: any TaskContext
+    private let cluster: String
+    /// The uptime at which each error last occurred, by its description.
+    private var lastSeen: [String: Duration] = [:]
+
+    init(cluster: String, context: any TaskContext) {
+        (self.cluster, self.context) = (cluster, context)
+    }
+
+    /// Records an error and returns true if it concerns only some partitions.
+    mutating func record(_ error: ClientError) -> Bool {
+        switch error {
+        case .rejected, .corruptBatch: break
+        default: return false
+        }
+        let cause = "\(error)"
+        guard lastSeen[cause] != nil || lastSeen.count < Self.countMax else { return true }
+        if lastSeen.updateValue(context.uptime, forKey: cause) == nil {
+            context.log.warn("sourcePartitionNotRead", ["cluster": cluster, "cause": cause])
+            publish()
+        }
+        return true
+    }
+
+    /// Removes the errors that no longer occur from the status.
+    mutating func expire() {
+        let (count, oldest) = (lastSeen.count, context.uptime - Self.lifetime)
+        lastSeen = lastSeen.filter { $0.value >= oldest }
+        if lastSeen.count < count { publish() }
+    }
+
+    private func publish() {
+        context.reportWarnings(
+            lastSeen.keys.sorted().map {
+                "The task cannot read a partition in cluster \(cluster), and keeps retrying: \($0). Check the "
+                    + "topic's ACLs and the brokers' logs, or add the topic to topics.exclude."
+            })
+    }
+}
