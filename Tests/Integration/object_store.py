@@ -99,7 +99,7 @@ class Endpoint:
                 if response := endpoint.respond(self):
                     status, headers, body = response
                     self.send_response(status)
-                    for name in {"ETag", "Etag", "Retry-After"} & headers.keys():
+                    for name in {"ETag", "Etag", "Retry-After", "Location"} & headers.keys():
                         self.send_header(name, headers[name])
                     self.send_header("Content-Length", str(len(body)))
                     self.end_headers()

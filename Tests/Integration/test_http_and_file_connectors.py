@@ -1,8 +1,12 @@
 """Tests the HTTP sink and the file source and sink in a standalone worker."""
 
+import contextlib
+import email.utils
 import json
 import os
+import re
 import threading
+import time
 
 from databases import eventually
 from sink_test_case import DEAD_LETTERS, PLAIN_JSON, STRINGS, SinkTestCase, dotted
@@ -70,6 +74,59 @@ class HTTPSink(SinkTestCase):
         eventually(lambda: endpoint.requests, "the request")
         self.assertEqual(self.worker.terminate(), 0)
         self.worker.start()
+
+    def test_a_huge_an_endless_and_a_stalled_body_do_not_repeat_an_accepted_request(self):
+        release = threading.Event()
+        self.addCleanup(release.set)
+
+        def respond(request):
+            with contextlib.suppress(OSError):
+                request.wfile.write(b"HTTP/1.0 200 OK\r\n" + (b"" if request.body == b"headers" else b"\r\n"))
+                if request.body == b"huge":
+                    request.wfile.write(bytes(20 << 20))
+                    return
+                while request.body != b"stalled":
+                    request.wfile.write(b"X: " + b"x" * 8000 + b"\r\n")
+                release.wait()
+        endpoint = self.endpoint(respond)
+        self.produce("bodies", ["huge", "endless", "stalled"])
+        self.sink("bodies", endpoint.url, http_request_timeout_ms=5000)
+        self.wait_for_commit("bodies", 3)
+        self.assertEqual([request.body for request in endpoint.requests], [b"huge", b"endless", b"stalled"])
+        self.produce("bodies", ["headers"])
+        self.assertIn("exceeds the limit", self.failure("bodies"))
+
+    def test_a_slow_endpoint_does_not_make_the_task_lose_its_partitions(self):
+        endpoint = self.endpoint(lambda _: time.sleep(0.25) or OK)
+        self.produce("slow", map(str, range(40)))
+        self.sink("slow", endpoint.url, consumer_override_max_poll_interval_ms=7000)
+        self.wait_for_commit("slow", 40)
+        self.assertEqual([int(request.body) for request in endpoint.requests], list(range(40)))
+
+    def test_retry_after_may_be_a_date_and_may_exceed_the_backoff_limit(self):
+        self.produce("throttled", ["a"])
+        for name, value, delay in (("seconds", "120", "120000"), ("limit", "99999999", "3600000"),
+                                   ("date", email.utils.formatdate(time.time() + 1999, usegmt=True), r"1\d{6}")):
+            endpoint = self.endpoint(lambda _, value=value: (429, {"Retry-After": value}, b""))
+            self.sink(name, endpoint.url, topics="throttled")
+            eventually(lambda: "HTTP 429" in json.dumps(self.worker.request("GET", f"/connectors/{name}/status")),
+                       "the cause in the status")
+            eventually(lambda: re.search(rf"sinkRetry.* delayMs={delay} ", self.worker.log()), self.worker.log)
+
+    def test_a_redirect_fails_the_task_and_its_target_receives_nothing(self):
+        other = self.endpoint(lambda _: OK)
+        self.produce("redirected", ["a"])
+        self.sink("redirected", self.endpoint(lambda _: (307, {"Location": other.url}, b"")).url,
+                  headers="X-Api-Key:hush", behavior_on_error="ignore")
+        self.assertRegex(self.failure("redirected"), "HTTP 307.*Set http.api.url to the final URL")
+        self.assertEqual(other.requests, [])
+
+    def test_settings_that_would_change_the_requests_or_keep_failed_records_are_not_ignored(self):
+        self.assert_rejected(self.config("t", "http://host/${order.id}"), "placeholders")
+        for name in "regex_patterns", "batch_key_pattern", "http_proxy_host":
+            self.assert_rejected(self.config("t", "http://host", **{name: "x"}), "not supported")
+        self.assert_rejected(self.config("t", "http://host", behavior_on_error="ignore", reporter_error_topic_name="e"),
+                             "errors.deadletterqueue.topic.name")
 
     def test_malformed_settings_are_rejected(self):
         self.assert_rejected(self.config("t", "file:///etc/passwd"), "http.api.url")

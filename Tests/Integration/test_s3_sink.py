@@ -3,11 +3,14 @@
 import io
 import json
 import random
+import re
 import threading
+import time
 import unittest
 import zlib
 
 import fastavro
+from confluent_kafka import Producer
 
 from databases import eventually
 from object_store import ACCESS_KEY, BUCKET, SECRET_KEY, SeaweedFS, exchange, needs_seaweedfs
@@ -125,6 +128,85 @@ class S3Sink(SinkTestCase):
                                               "kind=7/fields+0+0000000002.json": [2]})
         self.assertEqual(len(self.reader.read("fields-dead")), 3)
 
+    def test_field_values_that_s3_would_reject_are_dead_letters_and_all_others_keep_their_bytes(self):
+        topic = "Odd._-" + "t" * 200
+        stored = ["\u00e9", "e\u0301", "a/\u0301b", "100%?#&=", "tab\t*", "\U0001f600"]
+        rejected = ["a\0b", "a/./b", "/".join(["x" * 99] * 6)]
+        self.produce(topic, [{"id": number, "kind": kind} for number, kind in enumerate(rejected + stored)])
+        self.sink("odd", topics=topic, partitioner_class="FieldPartitioner", partition_field_name="kind",
+                  flush_size=len(stored), errors_deadletterqueue_topic_name="odd-dead", **DEAD_LETTERS)
+        self.wait_for_commit("odd", 9)
+        self.assertEqual(self.ids(topic), {f"kind={kind}/{topic}+0+{number:010}.json": [number]
+                                           for number, kind in enumerate(stored, 3)})
+        self.assertEqual(len(self.reader.read("odd-dead")), 3)
+
+    def test_extreme_record_times_do_not_stop_the_worker(self):
+        self.produce("extremes", [{"id": 0, "timestamp": time} for time in (2**63 - 1, -2**63, -1)])
+        self.sink("extremes", partitioner_class="HourlyPartitioner", timestamp_extractor="RecordField",
+                  timezone="Asia/Tokyo", rotate_interval_ms=1000, flush_size=1)
+        self.wait_for_commit("extremes", 3)
+
+    def test_a_batch_of_many_objects_is_completed_by_a_slow_store_that_often_fails(self):
+        def respond(request):
+            time.sleep(0.1)
+            return (503, {}, b"") if is_flaky and len(self.proxy.requests) % 3 == 0 else self.forward(request)
+        self.proxy.respond = respond
+        self.produce("many", [{"id": number, "kind": number} for number in range(80)])
+        for name, is_flaky in ("slow", False), ("flaky", True):
+            self.sink(name, topics="many", topics_dir=f"topics/{name}", partitioner_class="FieldPartitioner",
+                      partition_field_name="kind", flush_size=80, s3_part_retries=2,
+                      consumer_override_max_poll_interval_ms=7000)
+            self.wait_for_commit(name, 80)
+            self.assertEqual(sorted(self.ids(f"{name}/many").values()), [[number] for number in range(80)])
+        self.assertEqual(sum("/slow/" in request.path for request in self.proxy.requests), 80)
+
+    def test_a_server_that_is_not_s3_fails_the_task_although_it_returns_200(self):
+        self.produce("website", rows(range(3)))
+        self.proxy.respond = lambda request: self.forward(request) if request.command == "GET" else (200, {}, b"<html>")
+        self.sink("website", s3_part_retries=1)
+        self.sink("console", topics="website", store_url=self.endpoint(lambda _: (200, {"ETag": "x"}, b"<html>")).url)
+        for name in "website", "console":
+            self.assertIn("Check that store.url refers to an S3 service", self.failure(name))
+            self.assertEqual(self.worker.offset(name).get("kafka_offset", 0), 0)
+
+    def test_a_lost_multipart_upload_and_a_lost_completion_response_restart_the_task(self):
+        faults = ["partNumber=2", "POST"]
+
+        def respond(request):
+            if "uploadId" not in request.path or not faults or faults[0] not in request.command + request.path:
+                return self.forward(request)
+            if faults.pop(0) == "POST":
+                self.forward(request)
+                return None
+            return 404, {}, b"<Error><Code>NoSuchUpload</Code></Error>"
+        self.proxy.respond = respond
+        values = [bytes([number]) * 500_000 for number in range(13)]
+        self.produce("lost", values)
+        self.sink("lost", flush_size=13, s3_part_size=5 << 20, format_bytearray_separator="", **BYTES)
+        eventually(lambda: self.worker.offset("lost").get("kafka_offset") == 13, self.worker.log)
+        self.assertTrue(list(self.store.objects("topics/lost").values()) == [b"".join(values)] and not faults)
+
+    def test_every_record_is_stored_once_although_partitions_move_during_uploads(self):
+        self.cluster.create_topic("moving", 4)
+        self.proxy.respond = lambda request: time.sleep(0.05) or self.forward(request)
+        producer, total = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True}), 0
+        self.addCleanup(self.worker.delete, "moving")
+        for tasks in 1, 3, 2, 4:
+            for row in rows(range(total, total := total + 100)):
+                producer.produce("moving", json.dumps(row), partition=row["id"] % 4)
+            producer.flush(120)
+            count = len(self.proxy.requests)
+            self.worker.create("moving", self.config(
+                "moving", tasks_max=tasks, flush_size=7, rotate_schedule_interval_ms=300,
+                partitioner_class="FieldPartitioner", partition_field_name="kind"))
+            eventually(lambda: len(self.proxy.requests) > count + 20, "uploads")
+
+        def committed():
+            offsets = self.worker.request("GET", "/connectors/moving/offsets")[1]["offsets"]
+            return sum(entry["offset"]["kafka_offset"] for entry in offsets)
+        self.worker.wait("moving", lambda: committed() == total, "all offsets")
+        self.assertEqual(sorted(sum(self.ids("moving").values(), [])), list(range(total)))
+
     def test_time_partitioners_use_the_local_time_of_the_record(self):
         # Summer time began in Paris at 2024-03-31T01:00:00Z.
         times = ["2024-03-31T00:59:59.9Z", "2024-03-31T03:00:00+02:00", 1711847100000, "2024-04-01"]
@@ -181,6 +263,19 @@ class S3Sink(SinkTestCase):
         self.assertIn("s3.buffer.bytes.max", self.failure("memory-fails"))
         self.sink("memory", rotate_schedule_interval_ms=86_400_000, **settings)
         self.worker.wait("memory", lambda: self.worker.offset("memory").get("kafka_offset", 0) >= 20, "a commit")
+
+    def test_the_memory_limit_applies_to_all_partitions_and_within_one_put(self):
+        self.cluster.create_topic("wide", 2)
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True})
+        for number in range(160):
+            producer.produce("wide", json.dumps({"id": number, "kind": number}), partition=number % 2)
+        producer.flush(120)
+        self.sink("wide", partitioner_class="FieldPartitioner", partition_field_name="kind", flush_size=999,
+                  s3_compression_type="gzip", s3_buffer_bytes_max=5 << 20, rotate_schedule_interval_ms=86_400_000)
+        self.worker.wait("wide", lambda: len(self.store.keys("topics/wide")) >= 120, "early objects")
+        # The limit holds about 20 compressors. Without a check within a put, each partition would form one batch.
+        sizes = re.findall(r"batchWritten connector=wide .* records=(\d+)", self.worker.log())
+        self.assertLess(max(map(int, sizes)), 80)
 
     def test_a_replay_repeats_the_batches_and_directories_that_the_clock_selected(self):
         self.sink("replay", flush_size=99, rotate_schedule_interval_ms=300, partitioner_class="TimeBasedPartitioner",
@@ -243,8 +338,26 @@ class S3Sink(SinkTestCase):
     def test_unsupported_and_incomplete_settings_are_rejected(self):
         for settings, text in (({"format_class": "io.confluent.connect.s3.format.parquet.ParquetFormat"}, "AvroFormat"),
                                ({"s3_sse_customer_key": "k"}, "not supported"), ({"timezone": "Mars"}, "time zone"),
-                               ({"partitioner_class": "FieldPartitioner"}, "partition.field.name")):
+                               ({"partitioner_class": "FieldPartitioner"}, "partition.field.name"),
+                               ({"partitioner_class": "com.example.DailyPartitioner"}, "one of Confluent's"),
+                               ({"s3_schema_partition_affix_type": "PREFIX"}, "Only the value NONE"),
+                               ({"format_json_schema_enable": "true"}, "Only the value false"),
+                               ({"rotate_file_on_partition_change": "false"}, "Only the value true"),
+                               ({"storage_class": "com.example.EncryptedStorage"}, "S3Storage"),
+                               ({"partitioner_class": "TimeBasedPartitioner", "partition_duration_ms": 1000,
+                                 "path_format": "YYYY/MMMM", "locale": "fr-FR"}, "always English")):
             self.assert_rejected(self.config("t", **settings), text)
+
+    def test_a_typical_configuration_of_confluents_connector_is_accepted(self):
+        self.produce("typical", rows(range(3)), timestamps=[1711839599000] * 3)
+        self.sink("typical", storage_class="io.confluent.connect.s3.storage.S3Storage", schema_compatibility="NONE",
+                  schema_generator_class="io.confluent.connect.storage.hive.schema.DefaultSchemaGenerator",
+                  s3_credentials_provider_class="com.amazonaws.auth.DefaultAWSCredentialsProviderChain",
+                  partitioner_class=PARTITIONERS + "TimeBasedPartitioner", partition_duration_ms=3600000,
+                  path_format="'year'=YYYY/'month'=MM/'day'=dd", locale="de-DE", timestamp_extractor="Record",
+                  s3_wan_mode="false", s3_schema_partition_affix_type="NONE", store_kafka_keys="false")
+        self.wait_for_commit("typical", 3)
+        self.assertEqual(self.ids("typical"), {"year=2024/month=03/day=30/typical+0+0000000000.json": [0, 1, 2]})
 
     def test_the_workers_credentials_come_from_each_source_of_the_default_chain(self):
         role = json.dumps({"AccessKeyId": ACCESS_KEY, "SecretAccessKey": SECRET_KEY}).encode()

@@ -22,7 +22,7 @@ final class HTTPSinkConnector: SinkConnector {
 
     func validate() -> [ConfigProblem] {
         do { _ = try HTTPClientRequest(config) } catch { return [error.problem] }
-        return []
+        return HTTPSinkSettings.conflicts(in: config)
     }
 
     func taskConfigs(maxTasks: Int) -> [[String: String]] {
@@ -50,6 +50,7 @@ extension HTTPClientRequest {
         typealias Keys = HTTPSinkSettings
         self.init(method: config[Keys.method].rawValue, url: "")
         (connectTimeout, timeout) = (config[Keys.connectTimeout], config[Keys.requestTimeout])
+        responseBytesMax = 1 << 20
         for pair in config[Keys.headers].split(separator: Character(config[Keys.headerSeparator])) {
             let parts = pair.split(separator: ":", maxSplits: 1).map(\.trimmedAsInJava)
             guard parts.count == 2 else {

@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectConverters
 
 /// The settings of the HTTP sink. Their names are those of Confluent's connector.
 enum HTTPSinkSettings {
@@ -25,10 +26,15 @@ enum HTTPSinkSettings {
         case fail, log, ignore
     }
 
+    static let urlPlaceholders = ["topic", "key"]
+
     static let url = ConfigKey.string(
         "http.api.url", "The URL. It may contain ${topic} and ${key}."
     )
     .require("The value must be an http:// or https:// URL.", \.isHTTPURL).importance(.high)
+    .require("The only placeholders are ${topic} and ${key}.") {
+        !TextTemplate($0, placeholders: urlPlaceholders).render(["", ""]).contains("${")
+    }
     .secret()
     static let method = ConfigKey<Method>.choice(
         "request.method", default: .post, "The HTTP method.")
@@ -87,8 +93,22 @@ enum HTTPSinkSettings {
         isJSONArray, prefix,
         suffix, separator, retriesMax, backoff, retriedStatuses, nullBehavior, errorBehavior,
         connectTimeout,
-        requestTimeout,
+        requestTimeout, ConfigKey.only("regex.patterns", ""),
+        ConfigKey.only("batch.key.pattern", ""),
+        ConfigKey.only("http.proxy.host", ""),
     ]
+
+    /// Returns a problem if the settings skip failed records and expect them in a topic that the sink does not write.
+    static func conflicts(in config: Config) -> [ConfigProblem] {
+        let reporter = "reporter.error.topic.name"
+        guard config[errorBehavior] != .fail, config.properties[reporter]?.isEmpty == false else {
+            return []
+        }
+        let message =
+            "The sink does not write skipped records to \(reporter). Remove that setting, and use "
+            + "errors.deadletterqueue.topic.name with errors.tolerance=all."
+        return [ConfigProblem(errorBehavior.name, message)]
+    }
 
     private static func statusRange(_ text: String) throws(InvalidValue) -> ClosedRange<Int> {
         let bounds = text.split(separator: "-", maxSplits: 1, omittingEmptySubsequences: false)

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import ConnectAPI
 internal import ConnectConverters
+internal import ConnectTime
 internal import HTTPRouting
 internal import Ports
 
@@ -13,6 +14,9 @@ final class HTTPSinkTask: SinkTask {
         let url: String
         var records: [SinkRecord]
     }
+
+    /// The format of dates in HTTP headers (RFC 9110, section 5.6.7).
+    private static let dateFormat = DateFormat(constant: "EEE, dd MMM yyyy HH:mm:ss 'GMT'")
 
     private let context: any SinkTaskContext
     private let client: InterruptibleHTTPClient
@@ -32,8 +36,9 @@ final class HTTPSinkTask: SinkTask {
     init(_ config: Config, template: HTTPClientRequest, context: any SinkTaskContext) {
         self.context = context
         self.template = template
-        client = InterruptibleHTTPClient(interruption: context.interruption)
-        url = TextTemplate(config[Keys.url], placeholders: ["topic", "key"])
+        // The status shows whether the server has the records. Sending them again would not shorten the body.
+        client = InterruptibleHTTPClient(interruption: context.interruption, needsBodies: false)
+        url = TextTemplate(config[Keys.url], placeholders: Keys.urlPlaceholders)
         batchSize = config[Keys.batchSize]
         if config[Keys.format] == .json {
             json = JSONConverter(
@@ -46,13 +51,18 @@ final class HTTPSinkTask: SinkTask {
         retriedStatuses = config[Keys.retriedStatuses]
         (nullBehavior, errorBehavior) = (config[Keys.nullBehavior], config[Keys.errorBehavior])
         retrier = PutRetrier(
-            context: context, retriesMax: config[Keys.retriesMax], backoff: config[Keys.backoff])
+            config, context: context, retriesMax: config[Keys.retriesMax],
+            backoff: config[Keys.backoff])
     }
 
     func put(_ records: [SinkRecord]) throws(ConnectError) {
-        let pending = retrier.pending(of: records)
+        let (pending, deadline) = (retrier.pending(of: records), retrier.deadline())
         var sentCount = 0
         for batch in batches(of: pending) {
+            guard sentCount == 0 || context.uptime < deadline else {
+                throw retrier.fail(
+                    with: PutRetrier.deadlineReached, after: pending.prefix(sentCount))
+            }
             do { try deliver(batch) } catch {
                 throw retrier.fail(
                     with: error, after: pending.prefix(sentCount), minimumDelay: requestedDelay)
@@ -134,17 +144,29 @@ final class HTTPSinkTask: SinkTask {
         }
         let response = try client.perform(request, to: "the HTTP endpoint")
         if response.isSuccess { return }
-        requestedDelay = .seconds(response.header("Retry-After").flatMap { UInt16($0) } ?? 0)
+        requestedDelay = response.header("Retry-After").flatMap(delay) ?? .zero
         let message =
             "The endpoint returned HTTP \(response.status) for offset \(first.offset) of \(first.origin)."
         if retriedStatuses.contains(where: { $0.contains(response.status) }) {
             throw ConnectError(.retriable, message, remedy: "Check the endpoint's log.")
         }
-        guard response.status >= 400, ![401, 403, 407].contains(response.status) else {
+        guard response.status >= 400 else {
+            throw ConnectError(
+                .failed,
+                "\(message) The task follows no redirect, which could reveal its credentials.",
+                remedy: "Set http.api.url to the final URL.")
+        }
+        guard ![401, 403, 407].contains(response.status) else {
             throw ConnectError(.failed, message, remedy: "Check http.api.url and the credentials.")
         }
         throw ConnectError(
             .data, message, remedy: "Check the endpoint's log, or configure a dead-letter topic.")
+    }
+
+    /// Parses the value of Retry-After, which is a number of seconds or a date (RFC 9110, section 10.2.3).
+    private func delay(retryAfter text: String) -> Duration? {
+        UInt32(text).map { .seconds($0) }
+            ?? Self.dateFormat.parse(text).map { .milliseconds($0 &- context.currentTimeMillis) }
     }
 
     /// Counts the path segments that a server resolves to another resource. Percent-encoding does not prevent that.

@@ -5,10 +5,14 @@ package import Ports
 
 /// A blocking HTTP client for the thread of a connector or a task.
 package struct InterruptibleHTTPClient {
-    private let client = CurlHTTPClient(concurrencyMax: 1)
+    private let client: CurlHTTPClient
     private let interruption: Interruption
 
-    package init(interruption: Interruption) { self.interruption = interruption }
+    /// - Parameter needsBodies: If false, a response counts even if its body is too large, too slow or cut off.
+    package init(interruption: Interruption, needsBodies: Bool = true) {
+        self.interruption = interruption
+        client = CurlHTTPClient(concurrencyMax: 1, needsBodies: needsBodies)
+    }
 
     /// Performs a request and returns its response, whatever the status.
     ///

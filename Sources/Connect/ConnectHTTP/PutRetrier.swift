@@ -2,21 +2,43 @@ package import ConnectAPI
 internal import Model
 
 /// The state of a sink task between a `put` that failed with a retriable error and its repetition.
+///
+/// The worker does not poll during `put`. A slow server could therefore make the consumer exceed `max.poll.interval.ms`
+/// and lose its partitions before any commit, again after each attempt. A `put` that reaches its `deadline` throws
+/// `deadlineReached` instead, and continues after the worker has polled.
 package struct PutRetrier {
+    /// The error that ends a `put` at its deadline. It does not count as a failure.
+    package static let deadlineReached = ConnectError(
+        .retriable,
+        "The server is slow, so the task has interrupted its batch to remain in the consumer group.",
+        remedy: "No action is needed unless the task's lag grows.")
+
     private static let backoffMax = Duration.seconds(60)
+    /// The limit on a wait that the server requests.
+    private static let requestedDelayMax = Duration.seconds(3_600)
 
     private let context: any SinkTaskContext
     private let retriesMax: Int
     private let initialBackoff: Duration
+    private let putTimeMax: Duration
     private var failures = 0
     /// For each partition, the offset after the last record that the failed calls have processed.
     private var processed: [SinkPartition: Int64] = [:]
 
-    package init(context: any SinkTaskContext, retriesMax: Int, backoff: Duration) {
+    package init(_ config: Config, context: any SinkTaskContext, retriesMax: Int, backoff: Duration)
+    {
+        let interval =
+            config.properties["consumer.override.max.poll.interval.ms"]
+            ?? context.workerProperties["consumer.max.poll.interval.ms"]
+        // The rest of the interval is for the request that is in flight at the deadline.
+        putTimeMax = .milliseconds(interval.flatMap { Int32($0.trimmedAsInJava) } ?? 300_000) / 6
         self.context = context
         self.retriesMax = retriesMax
         initialBackoff = min(backoff, Self.backoffMax)
     }
+
+    /// Returns the uptime after which a `put` that starts now must not send another request.
+    package func deadline() -> Duration { context.uptime + putTimeMax }
 
     /// Whether another retriable error leads to a retry.
     package var canRetry: Bool { failures < retriesMax }
@@ -48,14 +70,19 @@ package struct PutRetrier {
         with error: ConnectError, after done: ArraySlice<SinkRecord>, minimumDelay: Duration = .zero
     ) -> ConnectError {
         guard error.isRetriable else { return error }
+        for record in done { processed[record.origin] = record.offset + 1 }
+        if error == Self.deadlineReached {
+            context.setRetryBackoff(.zero)
+            return error
+        }
         guard canRetry else {
             return ConnectError(
                 .failed, "\(error.message) \(retriesMax) retries have failed.", remedy: error.remedy
             )
         }
-        for record in done { processed[record.origin] = record.offset + 1 }
-        let delay = min(
-            max(initialBackoff * (1 << min(failures, 16)), minimumDelay), Self.backoffMax)
+        let delay = max(
+            min(initialBackoff * (1 << min(failures, 16)), Self.backoffMax),
+            min(minimumDelay, Self.requestedDelayMax))
         failures += 1
         context.setRetryBackoff(delay)
         context.log.warn(

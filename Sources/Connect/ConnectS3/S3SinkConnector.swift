@@ -16,7 +16,7 @@ final class S3SinkConnector: SinkConnector {
 
     init(config: Config, context: any ConnectorContext) { self.config = config }
 
-    func validate() -> [ConfigProblem] { S3Settings.missingSettings(in: config) }
+    func validate() -> [ConfigProblem] { S3Settings.problems(in: config) }
 
     func taskConfigs(maxTasks: Int) -> [[String: String]] {
         Array(repeating: config.properties, count: maxTasks)
@@ -28,7 +28,7 @@ final class S3SinkConnector: SinkConnector {
     static func makeTask(config: Config, context: any SinkTaskContext) throws(ConnectError)
         -> any SinkTask
     {
-        let problems = S3Settings.missingSettings(in: config)
+        let problems = S3Settings.problems(in: config)
         guard problems.isEmpty else { throw ConnectError(problems) }
         return try S3SinkTask(config, context: context)
     }

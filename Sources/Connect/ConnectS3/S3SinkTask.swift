@@ -3,6 +3,9 @@ internal import ConnectHTTP
 
 /// The task of the S3 sink. It has one `PartitionWriter` per Kafka partition, and limits their total memory.
 final class S3SinkTask: SinkTask {
+    /// The interval of memory checks within a `put`. Each record may start an object with its own compressor.
+    private static let recordsPerMemoryCheck = 32
+
     private let context: any SinkTaskContext
     private let client: S3Client
     private let layout: ObjectLayout
@@ -22,7 +25,7 @@ final class S3SinkTask: SinkTask {
         ignoresTombstones = config[S3Settings.nullBehavior] == .ignore
         bufferMax = config[S3Settings.bufferMax]
         retrier = PutRetrier(
-            context: context, retriesMax: config[S3Settings.retriesMax],
+            config, context: context, retriesMax: config[S3Settings.retriesMax],
             backoff: config[S3Settings.backoff])
         try client.checkAccess()
     }
@@ -30,15 +33,19 @@ final class S3SinkTask: SinkTask {
     func put(_ records: [SinkRecord]) throws(ConnectError) {
         let (pending, now) = (retrier.pending(of: records), context.currentTimeMillis)
         var writtenCount = 0
+        client.beginPut(until: retrier.deadline())
         do {
             for record in pending {
+                if (writtenCount + 1).isMultiple(of: Self.recordsPerMemoryCheck) {
+                    try limitMemory()
+                }
                 try write(record, now: now)
                 writtenCount += 1
             }
             for writer in sortedWriters { try writer.rotateIfDue(now: now) }
             try limitMemory()
         } catch {
-            if writtenCount > 0 { retrier.resetFailures() }
+            if writtenCount > 0 || client.hasProgressed { retrier.resetFailures() }
             throw retrier.fail(with: error, after: pending.prefix(writtenCount))
         }
         retrier.resetFailures()
@@ -83,9 +90,10 @@ final class S3SinkTask: SinkTask {
                 .data, "The record is a tombstone.", remedy: "Set behavior.on.null.values=ignore.")
         }
         let time = policy.needsTime ? try partitioner.time(of: next.record, now: now) : 0
+        let directory = try partitioner.directory(of: next, time: time)
+        try layout.checkKeyLength(of: next, in: directory)
         return EncodedRecord(
-            source: next, bytes: try layout.encode(next.record), time: time,
-            directory: try partitioner.directory(of: next, time: time))
+            source: next, bytes: try layout.encode(next.record), time: time, directory: directory)
     }
 
     private func writer(for partition: SinkPartition) throws(ConnectError) -> PartitionWriter {

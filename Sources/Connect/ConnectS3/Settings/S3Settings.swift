@@ -129,6 +129,8 @@ enum S3Settings {
         "path.format", default: "",
         "The Joda-Time pattern of a directory, for TimeBasedPartitioner."
     ).map { pattern throws(InvalidValue) in try DateFormat(pattern, dialect: .joda) }
+    static let locale = ConfigKey.string(
+        "locale", default: "", "The language of names in path.format. Only English is supported.")
     static let timeZone = ConfigKey.string(
         "timezone", default: "UTC", "The time zone of directories and schedules."
     )
@@ -145,11 +147,16 @@ enum S3Settings {
         "timestamp.field", default: "timestamp", "The field for RecordField.")
 
     /// Settings of Confluent's connector whose other values would change the objects or their protection.
-    private static let fixed: [any AnyConfigKey] = [
-        only("schema.compatibility", "NONE"), only("store.kafka.keys", "false"),
-        only("store.kafka.headers", "false"),
-        only("s3.object.tagging", "false"), only("s3.sse.customer.key", "").secret(),
-        only("s3.proxy.url", "").secret(),
+    private static let fixed: [ConfigKey<String>] = [
+        .only("schema.compatibility", "NONE"), .only("store.kafka.keys", "false"),
+        .only("store.kafka.headers", "false"), .only("s3.object.tagging", "false"),
+        .only("s3.sse.customer.key", "").secret(), .only("s3.proxy.url", "").secret(),
+        .only("storage.class", "io.confluent.connect.s3.storage.S3Storage"),
+        .only("s3.schema.partition.affix.type", "NONE"),
+        .only("format.json.schema.enable", "false"),
+        .only("allow.optional.map.keys", "false"), .only("rotate.file.on.partition.change", "true"),
+        .only("partitioner.max.open.files", "-1"), .only("mode", "GENERIC"),
+        .only("hive.integration", "false"), .only("csfle.enabled", "false"),
         ConfigKey.className(
             "s3.credentials.provider.class", default: "", "Only AWS's default chain is supported."
         )
@@ -168,12 +175,29 @@ enum S3Settings {
             avroCodec, enhancedAvro, AvroOptions.writesMetadata, bytesExtension, bytesSeparator,
             nullBehavior, flushSize, rotateInterval, rotateSchedule, topicsDirectory,
             directoryDelimiter, fileDelimiter,
-            offsetWidth, partitioner, partitionFields, partitionDuration, pathFormat, timeZone,
+            offsetWidth, partitioner, partitionFields, partitionDuration, pathFormat, locale,
+            timeZone,
             timeSource, timeField,
         ] + ConfigDefinition(fixed)
 
+    /// Returns the problems that involve several settings.
+    static func problems(in config: Config) -> [ConfigProblem] {
+        let language = config[locale].lowercased().prefix { $0.isLetter }
+        // Text between apostrophes is literal. These letters stand for the names of months, days, eras and half-days.
+        let pieces = config[pathFormat].pattern.split(
+            separator: "'", omittingEmptySubsequences: false)
+        let hasNames = stride(from: 0, to: pieces.count, by: 2).contains { index in
+            ["MMM", "E", "G", "a"].contains { pieces[index].contains($0) }
+        }
+        guard config[partitioner] == .time, hasNames, !["", "en", "us"].contains(language) else {
+            return missingSettings(in: config)
+        }
+        let message = "The names in path.format are always English. Use numbers, or set locale=en."
+        return missingSettings(in: config) + [ConfigProblem(locale.name, message)]
+    }
+
     /// Returns the settings that the selected partitioner needs and that are missing.
-    static func missingSettings(in config: Config) -> [ConfigProblem] {
+    private static func missingSettings(in config: Config) -> [ConfigProblem] {
         let kind = config[partitioner]
         let missing = [
             kind == .field && config[partitionFields].isEmpty ? partitionFields.name : nil,
@@ -190,28 +214,20 @@ enum S3Settings {
             && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) }
     }
 
-    private static func only(_ name: String, _ value: String) -> ConfigKey<String> {
-        let reason =
-            value.isEmpty
-            ? "The setting is not supported." : "Only the value \(value) is supported."
-        return ConfigKey.string(name, default: value, reason).require(reason) {
-            $0.lowercased() == value.lowercased()
-        }
-    }
-
-    /// Returns a setting that selects an enum's case by the simple name of a Java class.
+    /// Returns a setting that selects an enum's case by the name of one of Confluent's classes. A class of another
+    /// package may behave differently, although its simple name is the same.
     private static func javaClass<Choice: RawRepresentable<String> & CaseIterable & Sendable>(
         _ name: String, default value: String? = nil, _ documentation: String
     ) -> ConfigKey<Choice> {
         let choices = Choice.allCases.map(\.rawValue).joined(separator: ", ")
         return ConfigKey.className(name, default: value, "\(documentation) One of: \(choices).")
             .map { className throws(InvalidValue) in
-                guard
+                guard !className.contains(".") || className.hasPrefix("io.confluent.connect."),
                     let choice = className.split(separator: ".").last.flatMap({
                         Choice(rawValue: String($0))
                     })
                 else {
-                    throw InvalidValue("The class must be one of: \(choices).")
+                    throw InvalidValue("The class must be one of Confluent's: \(choices).")
                 }
                 return choice
             }

@@ -34,6 +34,10 @@ final class S3Client {
     /// The headers of requests that create an object.
     private let objectHeaders: [HTTPHeaderField]
     private var provider: CredentialsProvider
+    /// The uptime after which requests throw `PutRetrier.deadlineReached`, unless none has succeeded yet.
+    private var deadline = Duration.zero
+    /// Whether a request has succeeded since `beginPut`.
+    private(set) var hasProgressed = false
 
     init(_ config: Config, context: any PluginContext) {
         self.context = context
@@ -58,32 +62,36 @@ final class S3Client {
         ].filter { !$0.value.isEmpty }
     }
 
+    /// Limits the time of the requests that follow. At least one of them is sent.
+    func beginPut(until deadline: Duration) { (self.deadline, hasProgressed) = (deadline, false) }
+
     /// Throws if the bucket is missing or the credentials are wrong. A policy that only allows writing passes.
     func checkAccess() throws(ConnectError) {
         let operation = Operation(
             method: "GET", key: "", query: ["list-type": "2", "max-keys": "1"],
             timeout: .seconds(15))
-        _ = try perform(operation, tolerating: "AccessDenied")
+        let response = try perform(operation, tolerating: "AccessDenied")
+        if response.isSuccess, response.element("Name") == nil { throw incomplete(operation) }
     }
 
     /// Returns the contents of a small object, or nil if it does not exist.
     func object(_ key: String) throws(ConnectError) -> SharedBytes? {
         let response = try perform(Operation(method: "GET", key: key), tolerating: "NoSuchKey")
+        hasProgressed = true
         return response.isSuccess ? response.body : nil
     }
 
     func putObject(_ key: String, _ body: SharedBytes) throws(ConnectError) {
-        _ = try perform(Operation(method: "PUT", key: key, headers: objectHeaders, body: body))
+        let operation = Operation(method: "PUT", key: key, headers: objectHeaders, body: body)
+        // A web server that is not S3 may also return the status 200, and the records would then be lost.
+        _ = try perform(operation) { $0.header("ETag") }
     }
 
     /// Starts a multipart upload and returns its id.
     func createUpload(_ key: String) throws(ConnectError) -> String {
         let operation = Operation(
             method: "POST", key: key, query: ["uploads": ""], headers: objectHeaders, body: .empty)
-        guard let id = try perform(operation).element("UploadId") else {
-            throw incomplete(operation)
-        }
-        return id
+        return try perform(operation) { $0.element("UploadId") }
     }
 
     /// Uploads a part, whose numbers start at 1, and returns its entity tag.
@@ -93,8 +101,7 @@ final class S3Client {
         let operation = Operation(
             method: "PUT", key: key, query: ["partNumber": "\(number)", "uploadId": upload],
             body: body)
-        guard let tag = try perform(operation).header("ETag") else { throw incomplete(operation) }
-        return tag
+        return try perform(operation) { $0.header("ETag") }
     }
 
     func completeUpload(_ key: String, upload: String, tags: [String]) throws(ConnectError) {
@@ -105,9 +112,7 @@ final class S3Client {
             utf8: "<CompleteMultipartUpload>\(parts.joined())</CompleteMultipartUpload>")
         let operation = Operation(method: "POST", key: key, query: ["uploadId": upload], body: body)
         // S3 sends the status 200 before it knows the outcome, so only the body shows success.
-        let response = try perform(operation)
-        if response.element("Code") != nil { throw failure(of: operation, response) }
-        guard response.element("ETag") != nil else { throw incomplete(operation) }
+        _ = try perform(operation) { $0.element("ETag") }
     }
 
     /// Deletes the parts of an upload, even if the task is stopping.
@@ -125,9 +130,21 @@ final class S3Client {
         guard response.isSuccess else { throw failure(of: operation, response) }
     }
 
-    private func perform(_ operation: Operation, tolerating code: String? = nil)
-        throws(ConnectError) -> HTTPClientResponse
+    /// Performs an operation that has succeeded only if its response has the value that `read` returns.
+    private func perform(_ operation: Operation, reading read: (HTTPClientResponse) -> String?)
+        throws(ConnectError) -> String
     {
+        let response = try perform(operation, tolerating: nil)
+        if response.element("Code") != nil { throw failure(of: operation, response) }
+        guard let value = read(response) else { throw incomplete(operation) }
+        hasProgressed = true
+        return value
+    }
+
+    private func perform(_ operation: Operation, tolerating code: String?) throws(ConnectError)
+        -> HTTPClientResponse
+    {
+        if hasProgressed, context.uptime >= deadline { throw PutRetrier.deadlineReached }
         let request = try request(for: operation, provider.credentials(at: context.uptime))
         let response = try http.perform(request, to: "S3 at \(signer.host)")
         guard response.isSuccess || (code != nil && response.element("Code") == code) else {
@@ -139,10 +156,11 @@ final class S3Client {
     private func request(for operation: Operation, _ credentials: AWSCredentials)
         throws(ConnectError) -> HTTPClientRequest
     {
-        let segments = operation.key.split(separator: "/", omittingEmptySubsequences: false)
-        let path =
-            basePath + "/"
-            + segments.map { PercentEncoding.encode(String($0)) }.joined(separator: "/")
+        // A slash and a combining mark form one character, so the key is split as bytes.
+        let segments = operation.key.utf8
+            .split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)
+            .map { PercentEncoding.encode(String(Substring($0))) }
+        let path = basePath + "/" + segments.joined(separator: "/")
         let query = operation.query.map { "\($0)=\(PercentEncoding.encode($1))" }.joined(
             separator: "&")
         var request = HTTPClientRequest(

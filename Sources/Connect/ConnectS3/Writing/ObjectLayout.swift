@@ -12,6 +12,9 @@ struct ObjectLayout {
         case bytes
     }
 
+    /// S3's limit on the length of a key, in bytes.
+    private static let keyLengthMax = 1_024
+
     private let format: Format
     /// The bytes after each record.
     let separator: [UInt8]
@@ -64,6 +67,22 @@ struct ObjectLayout {
             [topic, String(first.origin.partition), offset].joined(separator: fileDelimiter)
             + fileExtension
         return root + [topic, directory, name].joined(separator: directoryDelimiter)
+    }
+
+    /// Throws if S3 could reject the key of an object that starts with this record, which would block the partition.
+    func checkKeyLength(of record: SinkRecord, in directory: String) throws(ConnectError) {
+        let repeated =
+            record.origin.topic.utf8.count + directoryDelimiter.utf8.count
+            + fileDelimiter.utf8.count
+        // A partition number has at most 10 digits, and an offset at most 19.
+        let numbers = 10 + max(offsetWidth, 19)
+        let length =
+            root.utf8.count + 2 * repeated + directory.utf8.count + numbers
+            + fileExtension.utf8.count
+        guard length > Self.keyLengthMax else { return }
+        throw ConnectError(
+            .data, "The object's key could exceed S3's limit of \(Self.keyLengthMax) bytes.",
+            remedy: "Shorten topics.dir or the partition fields, or configure a dead-letter topic.")
     }
 
     /// Returns the key of a partition's journal. Query engines ignore directories that start with an underscore.

@@ -10,6 +10,9 @@ final class ObjectUpload {
     /// The amount of input that is collected for one call of the compressor.
     private static let compressionInputSize = 1 << 16
 
+    /// The approximate memory use of an empty object with its key, in bytes.
+    private static let overhead = 1 << 10
+
     let key: String
     private let client: S3Client
     /// The compressor. It is nil without compression, and after the stream has ended.
@@ -36,7 +39,8 @@ final class ObjectUpload {
 
     /// The approximate memory use in bytes.
     var memorySize: Int {
-        buffer.count + uncompressed.count + (gzip == nil ? 0 : GzipStream.stateSize)
+        Self.overhead + buffer.count + uncompressed.capacity
+            + (gzip == nil ? 0 : GzipStream.stateSize)
             + (container?.bufferedBytes ?? 0)
     }
 

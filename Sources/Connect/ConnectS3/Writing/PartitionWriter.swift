@@ -22,9 +22,10 @@ final class PartitionWriter {
         var lastOffset: Int64
         var (recordCount, byteCount) = (0, 0)
         var isClosing = false
-        /// The incomplete objects in the order of their creation, and their positions by directory.
+        /// The incomplete objects in the order of their creation, and their positions by directory. The keys are bytes,
+        /// because Swift considers strings equal that differ in their Unicode normalization, and S3 does not.
         var objects: [ObjectUpload] = []
-        var positions: [String: Int] = [:]
+        var positions: [[UInt8]: Int] = [:]
 
         init(first: EncodedRecord, deadline: Int64, journaledEnd: Int64?) {
             (self.first, self.deadline, self.journaledEnd) = (first, deadline, journaledEnd)
@@ -74,16 +75,17 @@ final class PartitionWriter {
         if let batch, batch.isClosing || ends(batch, before: record, now: now) { try rotate() }
         let batch = try openBatch(for: record, partitioner: &partitioner, now: now)
         let directory = policy.hasOneDirectory ? batch.first.directory : record.directory
-        if batch.positions[directory] == nil {
+        let directoryBytes = Array(directory.utf8)
+        if batch.positions[directoryBytes] == nil {
             let key = layout.key(startingWith: record.source, in: directory)
             let container = try layout.makeContainer(startingWith: record.source.record)
             batch.objects.append(
                 try ObjectUpload(
                     key: key, gzipLevel: layout.gzipLevel, container: container, client: client))
-            batch.positions[directory] = batch.objects.count - 1
+            batch.positions[directoryBytes] = batch.objects.count - 1
             memorySize += batch.objects[batch.objects.count - 1].memorySize
         }
-        let object = batch.objects[batch.positions[directory, default: 0]]
+        let object = batch.objects[batch.positions[directoryBytes, default: 0]]
         let sizeBefore = object.memorySize
         try object.uploadPart(ifAtLeast: policy.partSize)
         try object.append(record.bytes, separator: layout.separator)
@@ -169,6 +171,6 @@ final class PartitionWriter {
         return now >= batch.deadline
             || (policy.hasOneDirectory && next.directory != batch.first.directory)
             || (batch.objects.count >= RotationPolicy.objectsMax
-                && batch.positions[next.directory] == nil)
+                && batch.positions[Array(next.directory.utf8)] == nil)
     }
 }

@@ -10,8 +10,6 @@ struct Partitioner {
         case time(DateFormat, duration: Int64)
     }
 
-    /// The length limit of a directory in bytes. S3 limits a whole key to 1,024 bytes.
-    private static let directoryLengthMax = 700
     private static let isoFormats = [
         DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ssZ"),
         DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ss"),
@@ -117,11 +115,13 @@ struct Partitioner {
     /// Rejects field values that S3 would reject, or that a store with a file system would resolve to another path.
     private static func checked(_ directory: String) throws(ConnectError) -> String {
         let segments = directory.utf8.split(separator: UInt8(ascii: "/"))
-        guard directory.utf8.count <= directoryLengthMax,
-            !segments.contains(where: { $0.elementsEqual("..".utf8) })
+        guard !directory.utf8.contains(0),
+            !segments.contains(where: { $0.elementsEqual(".".utf8) || $0.elementsEqual("..".utf8) })
         else {
             throw ConnectError(
-                .data, "A partition field is too long, or contains the path segment '..'.")
+                .data,
+                "A partition field contains a NUL character, or the path segment '.' or '..'.",
+                remedy: "Change the field with a transform, or configure a dead-letter topic.")
         }
         return directory
     }
