@@ -79,17 +79,14 @@ class RecreatedTopics(base.TwoClusters):
         mirror.wait("the offsets", lambda: all(self.b.committed(group, "A.orders") > 20 for group in groups))
         delete(self.b, "A.orders")
         mirror.wait("the new topic", lambda: "A.orders" in self.b.topics())
-        # Another group's offset shows that the task has had the chance to commit the outdated checkpoints.
-        self.source.create_topic("marker")
-        self.a.produce("marker", [0])
-        self.a.commit("marker", "marker", 1)
-        mirror.wait("a commit", lambda: self.b.committed("marker", "A.marker") == 1)
-        self.assertLessEqual(max(self.b.committed(group, "A.orders") for group in groups), 0)
-        self.a.produce("orders", range(50, 150))
-        self.wait_for_copies(mirror, range(50, 150))
         for group, offset in groups.items():
             mirror.wait("the checkpoint", lambda: self.b.checkpoint(group, "A.orders") == (offset, 0))
             mirror.wait("the offset", lambda: self.b.committed(group, "A.orders") == 0)
+        self.a.produce("orders", range(50, 150))
+        self.wait_for_copies(mirror, range(50, 150))
+        self.a.commit("current", "orders", 60)
+        mirror.wait("the new offset", lambda: self.b.committed("current", "A.orders") in (9, 10))
+        self.assertEqual(self.b.committed("behind", "A.orders"), 0)
 
 
 class UnusualTopics(base.TwoClusters):

@@ -18,6 +18,8 @@ final class MirrorCheckpointTask: SourceTask {
     private var histories: [TopicPartition: OffsetSyncHistory] = [:]
     /// The last checkpoint of each of the task's groups, by target partition.
     private var checkpoints: [Identifier: [TopicPartition: MirrorCheckpoint]]
+    /// The end offsets of target partitions. They are read after the syncs and checkpoints that they are compared with.
+    private var targetEnds: [TopicPartition: Offset] = [:]
     private var latencies: [SourcePartition: PluginMetric] = [:]
     private var hasNewLatencies = false
     private var (emission, groupSync): (PeriodicWork, PeriodicWork)
@@ -73,8 +75,20 @@ final class MirrorCheckpointTask: SourceTask {
 
     /// Returns true if the target partition has lost records since the checkpoint, which would now skip later ones.
     private func isOutdated(_ checkpoint: MirrorCheckpoint) -> Bool {
-        histories[checkpoint.partition]?
+        if let end = targetEnds[checkpoint.partition], checkpoint.downstream > end.rawValue {
+            return true
+        }
+        return histories[checkpoint.partition]?
             .contradicts(upstream: checkpoint.upstream, downstream: checkpoint.downstream) ?? false
+    }
+
+    /// Updates `targetEnds`, and discards the syncs beyond them. A recreated partition has no sync that would reveal
+    /// the loss until it receives a record.
+    private func readTargetEnds(of partitions: Set<TopicPartition>) throws(ConnectError) {
+        targetEnds = partitions.isEmpty ? [:] : try target.endOffsets(of: partitions.sorted())
+        for (partition, end) in targetEnds {
+            histories[partition]?.truncate(toTargetEnd: end.rawValue)
+        }
     }
 
     /// Appends a record for each checkpoint that has changed. Returns false if some group could not be read.
@@ -84,6 +98,11 @@ final class MirrorCheckpointTask: SourceTask {
         }
         // Only the end of the topic shows whether earlier syncs are still valid.
         try syncReader.readToEnd(receive)
+        var consumed: Set<TopicPartition> = []
+        for case (_, .success(let offsets)) in results {
+            consumed.formUnion(offsets.keys.map(flow.remotePartition))
+        }
+        try readTargetEnds(of: consumed.filter { histories[$0] != nil })
         var isComplete = true
         for (group, result) in results {
             switch result {
@@ -136,7 +155,11 @@ final class MirrorCheckpointTask: SourceTask {
     /// Commits the checkpoints of groups that have no members in the target cluster. An offset never moves backwards,
     /// because the group may have made progress there (KIP-545).
     private func commitInTarget() throws(ConnectError) -> Bool {
-        let groups = Array(try committableCheckpoints().filter { !$0.value.isEmpty })
+        try readTargetEnds(of: Set(checkpoints.values.flatMap(\.keys)))
+        let valid = checkpoints.mapValues {
+            $0.filter { targetEnds[$0.key] != nil && !isOutdated($0.value) }
+        }
+        let groups = Array(valid.filter { !$0.value.isEmpty })
         let results = try target.performEach("commit group offsets", for: groups) { admin, group in
             do {
                 guard try await admin.describeGroup(group.key).members.isEmpty else { return }
@@ -160,21 +183,6 @@ final class MirrorCheckpointTask: SourceTask {
             context.log.warn("groupOffsetsNotCommitted", ["group": group.key, "cause": "\(error)"])
         }
         return isComplete
-    }
-
-    /// Returns the checkpoints that are not outdated and lie within their target partitions. A recreated partition has
-    /// no offset sync until it receives a record, and an offset beyond its end would skip the records that follow.
-    private func committableCheckpoints() throws(ConnectError)
-        -> [Identifier: [TopicPartition: MirrorCheckpoint]]
-    {
-        let partitions = Set(checkpoints.values.flatMap(\.keys))
-        guard !partitions.isEmpty else { return [:] }
-        let ends = try target.endOffsets(of: partitions.sorted())
-        return checkpoints.mapValues { group in
-            group.filter {
-                $0.value.downstream <= ends[$0.key]?.rawValue ?? -1 && !isOutdated($0.value)
-            }
-        }
     }
 
     var needsRecordCommits: Bool { true }

@@ -28,6 +28,9 @@ struct OffsetSyncHistory {
         if additions.isMultiple(of: Self.additionsPerCompaction) { compact(latest: upstream) }
     }
 
+    /// Discards the syncs of records that the target partition no longer has.
+    mutating func truncate(toTargetEnd end: Int64) { syncs.removeAll { $0.downstream >= end } }
+
     private mutating func compact(latest: Int64) {
         var kept: [Sync] = []
         for sync in syncs {
