@@ -841,7 +841,11 @@ let executables: [Target] = [
             "ToolKit", "StorageTools", "Tools", "RegistryServer", "ClusterHistory", "HTTPRouting",
             "HTTPServer", "WebConsole",
         ],
-        path: "Sources/Executables/martlet", swiftSettings: settings()),
+        path: "Sources/Executables/martlet", swiftSettings: settings(),
+        // The static runtime exports every symbol by default, which adds 2 MiB to each process (decision 0131).
+        linkerSettings: [
+            .unsafeFlags(["-Xlinker", "--no-export-dynamic"], .when(configuration: .release))
+        ]),
     .executableTarget(
         name: "simulate",
         dependencies: [
@@ -865,13 +869,19 @@ let products: [Product] = libraryNames.map { .library(name: $0, targets: [$0]) }
 
 /// Renames the internal Swift modules, such as `Model` to `_MartletModel`, because module names must be unique in a
 /// program. Compiler aliases let the sources import them by their short names (decision 0099).
-func prefixingInternalModules(of targets: [Target]) -> [Target] {
+///
+/// The linker receives the modules in alphabetical order, so those in `last` get the prefix `_Martlet_`.
+func prefixingInternalModules(of targets: [Target], linkingLast last: [Target]) -> [Target] {
     func name(of dependency: Target.Dependency) -> String? {
         if case .byNameItem(let name, _) = dependency { name } else { nil }
     }
     let swiftTargets = targets.filter { $0.swiftSettings != nil }
     let renamed = Set(swiftTargets.filter { $0.type == .regular }.map(\.name)).subtracting(
         libraryNames)
+    let linkedLast = Set(last.map(\.name))
+    func prefixed(_ name: String) -> String {
+        (linkedLast.contains(name) ? "_Martlet_" : "_Martlet") + name
+    }
     let direct = Dictionary(
         uniqueKeysWithValues: targets.map { ($0.name, $0.dependencies.compactMap(name)) })
     for target in swiftTargets {
@@ -883,16 +893,20 @@ func prefixingInternalModules(of targets: [Target]) -> [Target] {
         }
         let aliases = reachable.intersection(renamed).sorted()
         target.swiftSettings?.append(
-            .unsafeFlags(aliases.flatMap { ["-module-alias", "\($0)=_Martlet\($0)"] }))
-        if renamed.contains(target.name) { target.name = "_Martlet" + target.name }
+            .unsafeFlags(aliases.flatMap { ["-module-alias", "\($0)=\(prefixed($0))"] }))
+        if renamed.contains(target.name) { target.name = prefixed(target.name) }
         target.dependencies = target.dependencies.map { dependency in
             guard let name = name(of: dependency), renamed.contains(name) else { return dependency }
-            return .byName(name: "_Martlet" + name)
+            return .byName(name: prefixed(name))
         }
     }
     return targets
 }
 
+// A broker runs almost none of this code. Keeping it apart from the broker's code saves memory (decision 0131).
+let applications = [client, libraries, streams, schemas, connect, console, tools]
+
 let package = Package(
     name: "martlet", products: products,
-    targets: prefixingInternalModules(of: Array(targets.joined())))
+    targets: prefixingInternalModules(
+        of: Array(targets.joined()), linkingLast: Array(applications.joined())))

@@ -9,7 +9,7 @@ MODULES = "|".join(["Swift", *sorted(map(os.path.basename, glob.glob(os.path.joi
 # A line of the server's own log. Other lines, such as a backtrace, are not checked.
 LOG_LINE = re.compile(r"\d{4}-\d\d-\d\dT\S+Z [A-Z]+ (.*)")
 DEBUG_FORMAT = re.compile(
-    rf"(?<![\w./-])(?:_Martlet)?(?:{MODULES})\.[A-Z]\w*[.(]"  # _MartletPorts.CloseReason.closedByPeer
+    rf"(?<![\w./-])(?:_Martlet_?)?(?:{MODULES})\.[A-Z]\w*[.(]"  # _MartletPorts.CloseReason.closedByPeer
     r"|\bOptional\(|\(rawValue: "
     r"|\d\.\d+(?:e-?\d+)? seconds"  # a Duration
     r"|=-?\d+\.\d+(?:e-?\d+)?(?: |$)")  # a Double

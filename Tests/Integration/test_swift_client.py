@@ -78,7 +78,7 @@ class ExamplePackage(unittest.TestCase):
             self.call(example, "swift", "build")
 
             objects = glob.glob(os.path.join(example, ".build", "*", "debug", "*.build", "**", "*.o"), recursive=True)
-            compiled = {part.removesuffix(".build").removeprefix("_Martlet")
+            compiled = {part.removesuffix(".build").removeprefix("_Martlet").lstrip("_")
                         for path in objects for part in path.split(os.sep) if part.endswith(".build")}
             self.assertLessEqual({"MartletClient", "ClientCore", "Model", "Client"}, compiled)
             for layer in "Server", "StateMachines", "Tools", "Simulation":
