@@ -44,7 +44,7 @@ enum DescribeLogDirsHandler {
             context.respond(response)
         }
         let collector = ResultCollector<[ReplicaSize]>(count: shard.peers.count) { lists in
-            replicas = lists.flatMap(\.self).sorted { $0.order < $1.order }
+            replicas = sorted(lists.flatMap(\.self))
             sizesAndSpaces.record(0, true)
         }
         let bound = LoopBound(collector, on: shard.context.loop)
@@ -59,6 +59,15 @@ enum DescribeLogDirsHandler {
         ) { measured in
             spaces = measured
             sizesAndSpaces.record(1, true)
+        }
+    }
+
+    /// Sorts by topic, partition and role. Grouping first avoids a comparison of topic names for each pair of replicas.
+    private static func sorted(_ replicas: [ReplicaSize]) -> [ReplicaSize] {
+        let byTopic = Dictionary(grouping: replicas.indices) { replicas[$0].name.topic }
+        let order = replicas.map(\.orderInTopic)
+        return byTopic.sorted { $0.key < $1.key }.flatMap { _, indices in
+            indices.sorted { order[$0] < order[$1] }.map { replicas[$0] }
         }
     }
 
@@ -101,7 +110,7 @@ struct ReplicaSize: Sendable {
     let lag: Int64
     var isFuture = false
 
-    var order: (TopicPartition, Int) { (name, isFuture ? 1 : 0) }
+    var orderInTopic: (Int32, Int) { (name.partition, isFuture ? 1 : 0) }
 }
 
 extension ReplicaManager {
