@@ -2,14 +2,16 @@
 
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from cells import Load
+from cluster import PORT_BASE
 from console_client import ConsoleClient
 from loads import MartletCluster, send
-from usage import cpu, resident
+from usage import cpu, prefault_memory, resident
 
 TOPICS, EACH, GROUPS = 100, 100, 1_000
-WORKLOAD = Load(records=4_000_000)
+WORKLOADS = [Load(records=3_000_000), Load(records=20_000_000, size=100)]
 
 
 class OpenPage(threading.Thread):
@@ -59,28 +61,43 @@ def seconds(action):
     return time.monotonic() - began
 
 
-def produce(side):
-    """Returns the broker's CPU seconds for one run of the workload."""
-    side.create("workload", WORKLOAD)
-    before = cpu(side.pids[0])
-    send(WORKLOAD, side.servers, "workload", None)
-    used = cpu(side.pids[0]) - before
-    side.delete("workload")
-    return used
+def produce(sides, load):
+    """Runs the workload against all sides at the same time, and returns each broker's CPU seconds."""
+    before = [cpu(side.pids[0]) for side in sides]
+    with ThreadPoolExecutor() as threads:
+        list(threads.map(lambda side: send(load, side.servers, "workload", None), sides))
+    return [cpu(side.pids[0]) - earlier for side, earlier in zip(sides, before)]
+
+
+def added_cpu(watched, unwatched, load):
+    """Returns the percentage by which an open page raises the CPU time of a broker over that of an identical broker.
+
+    The CPU time of one broker varies by a factor of two between consecutive runs on a virtual machine, mostly in the
+    page cache. Two brokers that run at the same time have the same conditions.
+    """
+    sides = [watched, unwatched]
+    for side in sides:
+        # A restart ends the sampling of the previous run.
+        side.cluster.kill_and_restart(300)
+        side.create("workload", load)
+    prefault_memory(2 * load.volume)
+    # The page opens when the workload starts, so the result includes the console's first and most expensive sample.
+    with OpenPage(ConsoleClient(watched.cluster.http_port(1))):
+        with_page, without_page = produce(sides, load)
+    for side in sides:
+        side.delete("workload")
+    return 100 * (with_page / without_page - 1)
 
 
 def cost(table, runs, name, prepare):
-    """Alternates runs with and without an open page. A restart in between stops the console's sampling."""
-    with MartletCluster(1) as side:
-        prepare(side.servers)
-        ratios = []
-        for _ in range(runs):
-            side.cluster.kill_and_restart(300)
-            closed = produce(side)
-            with OpenPage(ConsoleClient(side.cluster.http_port(1))):
-                time.sleep(3)
-                ratios.append(100 * (produce(side) / closed - 1))
-        table.row(f"open console, {name}: added CPU of produce", ratios, "%", "<= 10", digits=1)
+    """Measures the cost of an open page. The two brokers swap roles after each run."""
+    with MartletCluster(1) as first, MartletCluster(1, port_base=PORT_BASE + 10) as second:
+        sides = [first, second]
+        for side in sides:
+            prepare(side.servers)
+        for load in WORKLOADS:
+            added = [added_cpu(sides[run % 2], sides[1 - run % 2], load) for run in range(runs)]
+            table.row(f"open console, {name}, {load.size} B: added CPU", added, "%", "<= 10", digits=1)
 
 
 def pages(table, runs):

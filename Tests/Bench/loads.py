@@ -22,9 +22,9 @@ class MartletCluster:
 
     name = "martlet"
 
-    def __init__(self, nodes, counter=None):
+    def __init__(self, nodes, counter=None, port_base=None):
         """`counter` is the path of counted.so. If it is given, every node counts its allocations."""
-        self.cluster = Cluster(nodes, auto_leader_rebalance_enable="false")
+        self.cluster = Cluster(nodes, port_base, auto_leader_rebalance_enable="false")
         self.nodes = list(self.cluster.nodes.values())
         if counter:
             for node in self.nodes:
