@@ -14,7 +14,8 @@ import unittest
 import urllib.parse
 import urllib.request
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from cluster import PORT_BASE, Cluster, run
 from console_client import ConsoleClient, code, start_console
@@ -54,6 +55,27 @@ class SingleNodeCase(unittest.TestCase):
         consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": group})
         consumer.commit(offsets=[TopicPartition(topic, *pair) for pair in enumerate(offsets)], asynchronous=False)
         consumer.close()
+
+
+class LagLookUps(SingleNodeCase):
+    def fetches(self):
+        return sum(float(line.split()[-1]) for line in self.cluster.nodes[1].metrics().splitlines()
+                   if line.startswith("kafka_network_requestmetrics_requests_total{") and '"Fetch"' in line)
+
+    def test_look_ups_are_rate_limited_and_every_group_gets_a_turn(self):
+        groups, partitions = 120, 8
+        self.fill("behind", groups * partitions, partitions)
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
+        for number in range(groups):
+            offsets = [TopicPartition("behind", partition, number) for partition in range(partitions)]
+            for future in admin.alter_consumer_group_offsets(
+                    [ConsumerGroupTopicPartitions(f"group-{number}", offsets)]).values():
+                future.result(60)
+        before, began = self.fetches(), time.monotonic()
+        self.console.wait("groups", lambda found: sum(bool(group["lagSeconds"]) for group in found["groups"]) == groups)
+        eventually(lambda: self.fetches() - before > 150, "look-ups after the first sample")
+        # The first sample may make 100 look-ups, and later ones 20 per second.
+        self.assertLessEqual(self.fetches() - before, 100 + 20 * (time.monotonic() - began))
 
 
 class Records(SingleNodeCase):

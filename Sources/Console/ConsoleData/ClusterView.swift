@@ -1,6 +1,6 @@
 package import Client
 package import ClientAdmin
-internal import Model
+package import Model
 
 /// One identity's connections to the cluster, and the data that was loaded through them.
 ///
@@ -22,11 +22,11 @@ package final class ClusterView: Sendable {
     package let deletedTopics: DeletedTopics
     private let clients: [Admin]
 
-    /// - Parameter changeCount: Returns the number of changes in the metadata log of the node that serves the console.
+    /// - Parameter lastModified: Returns the time of the latest metadata change on the node that serves the console.
     ///   Nil if there is no such node.
     package init(
         _ configuration: ClientConfiguration, runtime: ClientRuntime,
-        changeCount: (@Sendable () async -> Int)?
+        lastModified: (@Sendable () async -> Instant)?
     ) {
         func client(timeout: Duration) -> Admin {
             var limited = configuration
@@ -41,9 +41,11 @@ package final class ClusterView: Sendable {
         let metadata = client(timeout: .seconds(5))
         let (forwarded, background) = (client(timeout: brokerTimeout), client(timeout: .seconds(5)))
         clients = [admin, reader, metadata, forwarded, background]
-        let (changes, reader) = (changeCount == nil ? changes : nil, reader)
-        let watcher = changeCount.map(ChangeWatcher.init)
-        let isCurrent: @Sendable (Instant) async -> Bool = { await watcher?.isCurrent($0) == true }
+        let (changes, reader) = (lastModified == nil ? changes : nil, reader)
+        let watcher = lastModified.map(ChangeWatcher.init)
+        let isCurrent: @Sendable (Topology, Instant) async -> Bool = {
+            await watcher?.isCurrent($0, loaded: $1) == true
+        }
         let topology = Cached(maxAge: .milliseconds(500), isCurrent: isCurrent) {
             () throws(ClientError) in
             let topology = try await Topology.load(metadata)

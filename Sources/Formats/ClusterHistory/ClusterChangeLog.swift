@@ -1,3 +1,5 @@
+public import Model
+
 /// The most recent changes of a cluster, oldest first.
 public struct ClusterChangeLog: Sendable {
     /// The approximate limit on the log's memory. The oldest changes are discarded first, but never the newest one.
@@ -6,6 +8,9 @@ public struct ClusterChangeLog: Sendable {
     public private(set) var changes: [ClusterChange] = []
     /// The number of discarded changes. Added to an index of `changes`, it gives a stable sequence number.
     public private(set) var discardedCount = 0
+    /// When the node last replayed a metadata record other than a no-op, on its monotonic clock. This includes the
+    /// records that `changes` omits, such as ACLs.
+    public var lastModified = Instant.zero
     private var size = 0
 
     public init() {}

@@ -12,7 +12,7 @@ struct ClusterChangeRecorder {
     /// - Parameter controller: The leader of the batch's term, if this node knows it.
     mutating func record(
         _ records: [MetadataRecord], before: MetadataImage, after: MetadataImage,
-        controller: BrokerID?
+        controller: BrokerID?, now: Instant
     ) {
         var change = ClusterChange(time: after.position.timestamp)
         if after.position.term != before.position.term {
@@ -21,6 +21,8 @@ struct ClusterChangeRecorder {
         var keys: [PartitionKey] = []
         var changesBrokers = false
         for record in records {
+            if case .noOp = record { continue }
+            log.lastModified = now
             switch record {
             case .partitionChange(let changed):
                 keys.append(PartitionKey(TopicID(changed.topicID), changed.partitionID))

@@ -89,7 +89,8 @@ package final class MetadataPublisher {
         hasReceivedCommits = true
         let before = replay.latest
         replayRecords(records, endingAt: position)
-        recorder.record(records, before: before, after: replay.latest, controller: controller)
+        recorder.record(
+            records, before: before, after: replay.latest, controller: controller, now: loop.now)
     }
 
     private func replayRecords(_ records: [MetadataRecord], endingAt position: MetadataPosition) {

@@ -5,7 +5,7 @@ internal import Platform
 /// A value that is loaded on demand and reused for a short time. Concurrent callers share one load.
 package actor Cached<Value: Sendable> {
     private let maxAge: Duration
-    private let isCurrent: (@Sendable (Instant) async -> Bool)?
+    private let isCurrent: (@Sendable (Value, Instant) async -> Bool)?
     private let load: @Sendable () async throws(ClientError) -> Value
     private var latest: (result: Result<Value, ClientError>, at: Instant)?
     private var loading: Task<Result<Value, ClientError>, Never>?
@@ -14,7 +14,7 @@ package actor Cached<Value: Sendable> {
     /// - Parameter isCurrent: Returns true if a value that was loaded at this time, and is older than `maxAge`, can
     ///   still be used. Only `value()` calls it.
     package init(
-        maxAge: Duration, isCurrent: (@Sendable (Instant) async -> Bool)? = nil,
+        maxAge: Duration, isCurrent: (@Sendable (Value, Instant) async -> Bool)? = nil,
         load: @escaping @Sendable () async throws(ClientError) -> Value
     ) {
         (self.maxAge, self.isCurrent, self.load) = (maxAge, isCurrent, load)
@@ -25,7 +25,8 @@ package actor Cached<Value: Sendable> {
         if let latest, SystemClock.monotonic() - latest.at < maxAge {
             return try latest.result.get()
         }
-        if let latest, case .success(let value) = latest.result, await isCurrent?(latest.at) == true
+        if let latest, case .success(let value) = latest.result,
+            await isCurrent?(value, latest.at) == true
         {
             return value
         }

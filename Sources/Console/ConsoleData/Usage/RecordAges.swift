@@ -21,6 +21,8 @@ package actor RecordAges {
     private let admin: Admin
     private var timestamps: [Position: Timestamp] = [:]
     private var deniedUntil: [Identifier: Instant] = [:]
+    /// The number of look-ups so far that were not served from the cache.
+    private(set) var fetchCount = 0
 
     init(_ admin: Admin) { self.admin = admin }
 
@@ -45,6 +47,7 @@ package actor RecordAges {
                     continue
                 }
                 fetchesLeft -= 1
+                fetchCount += 1
                 if await lookUp(position, of: topic) == .onlyMarkers { ages[partition] = 0 }
             }
             guard let time = timestamps[position], time.rawValue >= 0 else { continue }

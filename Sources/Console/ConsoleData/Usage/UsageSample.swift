@@ -15,6 +15,9 @@ package struct UsageSample: Sendable {
     /// The maximum number of record look-ups for one group in one sample, and the time limit for all groups.
     private static let fetchesPerGroup = 8
     private static let lookUpTime = Duration.milliseconds(250)
+    /// The average rate of record look-ups. The offsets of running consumers move, so the cache cannot serve them.
+    private static let fetchesPerSecond: Int64 = 20
+    private static let firstSampleFetches = 100
 
     package let time: Timestamp
     private let instant: Instant
@@ -86,19 +89,26 @@ package struct UsageSample: Sendable {
         }
         let deadline = SystemClock.monotonic() + Self.lookUpTime
         let first = previous?.nextLookUp ?? 0
+        let budget =
+            previous.map {
+                Int((instant - $0.instant).inMilliseconds * Self.fetchesPerSecond / 1000)
+            }
+            ?? Self.firstSampleFetches
+        let share = min(max(1, budget / max(1, ids.count)), Self.fetchesPerGroup)
+        let lastFetch = await ages.fetchCount + budget
         for step in ids.indices {
             let index = (first + step) % ids.count
             guard var group = groups[ids[index]] else { continue }
             let lag = GroupLag(group.committed, starts: starts, ends: ends)
             group.lag = group.lag ?? lag.total
-            let isInTime = SystemClock.monotonic() < deadline
-            if isInTime { nextLookUp = index + 1 }
+            let hasTurn = await ages.fetchCount < lastFetch && SystemClock.monotonic() < deadline
+            if hasTurn { nextLookUp = index + 1 }
             if group.lag == 0 {
                 group.lagSeconds = 0
             } else {
                 let found = await ages.ages(
-                    at: lag.behind, in: topology, fetchesMax: Self.fetchesPerGroup, until: deadline)
-                let carried = isInTime ? nil : previous?.groups[ids[index]]?.lagSeconds
+                    at: lag.behind, in: topology, fetchesMax: hasTurn ? share : 0, until: deadline)
+                let carried = hasTurn ? nil : previous?.groups[ids[index]]?.lagSeconds
                 group.lagSeconds = found.values.max() ?? carried
             }
             groups[ids[index]] = group

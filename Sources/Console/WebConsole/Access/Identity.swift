@@ -20,13 +20,10 @@ final class Identity: Sendable {
     {
         var client = configuration
         client.clientID = "martlet-console"
-        let changeCount = settings.node.map { node -> @Sendable () async -> Int in
-            {
-                let log = await node.recentChanges()
-                return log.discardedCount + log.changes.count
-            }
+        let lastModified = settings.node.map { node -> @Sendable () async -> Instant in
+            { await node.recentChanges().lastModified }
         }
-        let view = ClusterView(client, runtime: runtime, changeCount: changeCount)
+        let view = ClusterView(client, runtime: runtime, lastModified: lastModified)
         self.view = view
         let authorization: String? =
             switch client.credentials {
