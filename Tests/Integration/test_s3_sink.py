@@ -277,6 +277,17 @@ class S3Sink(SinkTestCase):
         sizes = re.findall(r"batchWritten connector=wide .* records=(\d+)", self.worker.log())
         self.assertLess(max(map(int, sizes)), 80)
 
+    def test_full_batches_of_other_partitions_do_not_exceed_the_memory_limit_within_one_put(self):
+        self.cluster.create_topic("full", 3)
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True})
+        for number in range(36):
+            producer.produce("full", json.dumps({"id": number, "kind": number}), partition=number % 3)
+        producer.flush(120)
+        # The limit holds the 12 compressors of one batch, but not those of two.
+        self.sink("full", partitioner_class="FieldPartitioner", partition_field_name="kind", flush_size=12,
+                  s3_compression_type="gzip", s3_buffer_bytes_max=5 << 20)
+        self.worker.wait("full", lambda: len(self.store.keys("topics/full")) == 36, "all objects")
+
     def test_a_replay_repeats_the_batches_and_directories_that_the_clock_selected(self):
         self.sink("replay", flush_size=99, rotate_schedule_interval_ms=300, partitioner_class="TimeBasedPartitioner",
                   path_format="HHmmss", partition_duration_ms=1000)

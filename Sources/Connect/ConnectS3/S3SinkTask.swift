@@ -37,13 +37,13 @@ final class S3SinkTask: SinkTask {
         do {
             for record in pending {
                 if (writtenCount + 1).isMultiple(of: Self.recordsPerMemoryCheck) {
-                    try limitMemory()
+                    try limitMemory(now: now)
                 }
                 try write(record, now: now)
                 writtenCount += 1
             }
             for writer in sortedWriters { try writer.rotateIfDue(now: now) }
-            try limitMemory()
+            try limitMemory(now: now)
         } catch {
             if writtenCount > 0 || client.hasProgressed { retrier.resetFailures() }
             throw retrier.fail(with: error, after: pending.prefix(writtenCount))
@@ -104,8 +104,11 @@ final class S3SinkTask: SinkTask {
         return writer
     }
 
-    private func limitMemory() throws(ConnectError) {
+    private func limitMemory(now: Int64) throws(ConnectError) {
         var isOverLimit: Bool { writers.values.reduce(0) { $0 + $1.memorySize } > bufferMax }
+        guard isOverLimit else { return }
+        // Within a `put`, the full batches of other partitions have not been completed yet.
+        for writer in sortedWriters { try writer.rotateIfDue(now: now) }
         guard isOverLimit else { return }
         let largestFirst = sortedWriters.sorted { $0.memorySize > $1.memorySize }
         for writer in largestFirst { try writer.uploadSmallParts() }
