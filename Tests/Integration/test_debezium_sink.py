@@ -83,6 +83,13 @@ class ChangeEvents(SinkTestCase):
         self.assert_target("SELECT id FROM items ORDER BY id", [["1"], ["2"], ["3"]])
         self.wait_for_status("delete.enabled=true", "truncate.enabled=true", name="ignoring-sink")
 
+    def test_warns_of_a_flattened_delete_if_the_key_comes_from_the_value(self):
+        self.prepare_pipeline("flattened", rows=2, transforms="t", transforms_t_type="ExtractNewRecordState")
+        self.start_streaming()
+        self.start_sink(primary_key_mode="record_value", primary_key_fields="id")
+        self.sql("DELETE FROM items WHERE id = 1")
+        self.wait_for_status("primary.key.mode=record_key", name="flattened-sink")
+
     def test_writes_flattened_events_and_temporal_types_to_mariadb(self):
         mariadb = MariaDB(self.cluster.port_base + 51)
         self.addCleanup(mariadb.stop)

@@ -20,6 +20,7 @@ final class RowChangeReader {
     private let truncates: Bool
     private let hasKeyInValue: Bool
     private var ignoredActions: Set<RowChange.Action> = []
+    private var hasFlattenedRecords = false
 
     init(_ settings: SinkSettings, warnings: TaskWarnings) {
         debezium = settings.debezium
@@ -52,6 +53,7 @@ final class RowChangeReader {
                 }
             }
         } else if value.isNull {
+            if deletes, hasKeyInValue, hasFlattenedRecords { warnOfTombstone(record) }
             // A tombstone names neither the table nor the row in these cases. The delete event before it does.
             if debezium.usesSource || hasKeyInValue { return nil }
         } else if value.struct?.schema.name?.hasSuffix("SchemaChangeValue") == true {
@@ -61,6 +63,8 @@ final class RowChangeReader {
                 .data,
                 "The table's name needs the field source, and the record is not a change event.",
                 remedy: "Remove ExtractNewRecordState, or use ${topic} in collection.name.format.")
+        } else {
+            hasFlattenedRecords = true
         }
         switch change.action {
         case .delete where !deletes: ignore(change, setting: SinkSettings.deletes.name)
@@ -69,6 +73,15 @@ final class RowChangeReader {
         case .write, .delete, .truncate: return change
         }
         return nil
+    }
+
+    /// Warns that a row is not deleted. Among flattened records, no delete event precedes a tombstone.
+    private func warnOfTombstone(_ record: SinkRecord) {
+        warnings.set(
+            "tombstoneIgnored", about: record.record.topic,
+            "The sink cannot delete the rows for the tombstones of \(record.record.topic), because it takes the key "
+                + "from the value. Set primary.key.mode=record_key, or remove ExtractNewRecordState."
+        )
     }
 
     /// Warns once, unless the user has chosen to ignore such events.
