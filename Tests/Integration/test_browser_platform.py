@@ -65,6 +65,8 @@ class Platform(BrowserTestCase):
         browser.element("path[aria-label='Subtopology 1 to counts-changelog']")
         browser.click("Rebalances")
         browser.row("rebalances", {"Members": "1"})
+        browser.go("timeline", kind="rebalance")
+        browser.shows("words rebalanced to 1 member", ".events")
 
     def test_a_share_group_shows_its_lag_members_and_rebalances_and_is_reset_and_deleted(self):
         browser, common = self.browser, ["--bootstrap-server", self.cluster.bootstrap]
@@ -84,6 +86,9 @@ class Platform(BrowserTestCase):
         browser.shows_column("members", "Assignment", ["jobs 0", "jobs 0"])
         browser.click("Rebalances")
         browser.row("rebalances", {"Members": "2"})
+        browser.go("timeline", kind="rebalance")
+        browser.shows("workers rebalanced to 2 members", ".events")
+        browser.go("groups", "workers", tab="members")
 
         for consumer in consumers:
             consumer.terminate()

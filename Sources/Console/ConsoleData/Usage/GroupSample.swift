@@ -37,7 +37,7 @@ package struct ListedGroup: Sendable {
 package struct GroupSample: Sendable {
     /// The maximum number of groups in one request.
     private static let batchSize = 200
-    /// The maximum number of share and streams groups of one broker that a sample describes. Each needs own requests.
+    /// The maximum number of share groups of one broker whose offsets a sample loads. Each needs its own request.
     private static let singleRequestsMax = 100
 
     /// The committed offsets, or the start offsets of a share group.
@@ -76,15 +76,17 @@ package struct GroupSample: Sendable {
                 try await addClassic(
                     ids { $0 == "Classic" || $0.isEmpty }, at: broker, admin, to: &samples)
                 try await addConsumer(ids { $0 == "Consumer" }, at: broker, admin, to: &samples)
+                try await addShare(ids { $0 == "Share" }, at: broker, admin, to: &samples)
+                try await addStreams(ids { $0 == "Streams" }, at: broker, admin, to: &samples)
             }
         } catch {
             // The broker is failing. The next sample queries the new coordinators for the remaining groups.
             return samples
         }
-        let others = groups.filter { $0.type == "Share" || $0.type == "Streams" }
-        for group in others.prefix(singleRequestsMax) {
+        let shareGroups = groups.filter { $0.type == "Share" }
+        for group in shareGroups.prefix(singleRequestsMax) {
             do {
-                try await samples[group.id, default: GroupSample()].addDetails(of: group, admin)
+                try await samples[group.id, default: GroupSample()].addShareLag(of: group, admin)
             } catch {
                 guard case .rejected = error else { break }
             }
@@ -92,14 +94,9 @@ package struct GroupSample: Sendable {
         return samples
     }
 
-    private mutating func addDetails(of group: GroupListing, _ admin: Admin)
+    private mutating func addShareLag(of group: GroupListing, _ admin: Admin)
         async throws(ClientError)
     {
-        guard group.type == "Share" else {
-            memberCount = try await admin.describeStreamsGroup(group.id).members.count
-            return
-        }
-        memberCount = try await admin.describeShareGroup(group.id).members.count
         let offsets = try await admin.listShareGroupOffsets(group.id)
         committed = offsets.compactMap { partition, offset in
             offset.start.map { (partition, $0.rawValue) }
@@ -151,6 +148,34 @@ package struct GroupSample: Sendable {
     ) async throws(ClientError) {
         guard !ids.isEmpty else { return }
         var request = ConsumerGroupDescribeRequest()
+        (request.groupIDs, request.unknownTaggedFields) = (ids, [GroupHistory.requestField])
+        for group in try await admin.send(request, to: .node(broker)).message.groups
+        where group.errorCode == .none {
+            try samples[group.groupID, default: GroupSample()]
+                .setMembers(group.members.count, history: group.unknownTaggedFields)
+        }
+    }
+
+    private static func addShare(
+        _ ids: [Identifier], at broker: BrokerID, _ admin: Admin,
+        to samples: inout [Identifier: GroupSample]
+    ) async throws(ClientError) {
+        guard !ids.isEmpty else { return }
+        var request = ShareGroupDescribeRequest()
+        (request.groupIDs, request.unknownTaggedFields) = (ids, [GroupHistory.requestField])
+        for group in try await admin.send(request, to: .node(broker)).message.groups
+        where group.errorCode == .none {
+            try samples[group.groupID, default: GroupSample()]
+                .setMembers(group.members.count, history: group.unknownTaggedFields)
+        }
+    }
+
+    private static func addStreams(
+        _ ids: [Identifier], at broker: BrokerID, _ admin: Admin,
+        to samples: inout [Identifier: GroupSample]
+    ) async throws(ClientError) {
+        guard !ids.isEmpty else { return }
+        var request = StreamsGroupDescribeRequest()
         (request.groupIDs, request.unknownTaggedFields) = (ids, [GroupHistory.requestField])
         for group in try await admin.send(request, to: .node(broker)).message.groups
         where group.errorCode == .none {
