@@ -2,6 +2,7 @@
 
 import base64
 import csv
+import http.server
 import io
 import json
 import os
@@ -9,6 +10,7 @@ import random
 import socket
 import struct
 import tempfile
+import threading
 import time
 import unittest
 import urllib.parse
@@ -351,6 +353,32 @@ class Services(SingleNodeCase):
                          "confirmation_required")
         self.console.post("connectors/action", **selected, action="delete", confirm="sink")
         self.assertEqual(worker.request("GET", "/connectors")[1], [])
+
+    def test_the_secrets_that_a_connector_quotes_in_its_status_are_masked(self):
+        config = {"connector.class": "Jdbc", "url": "jdbc:db://host/shop?password=hunter2", "pin": "hunter3"}
+        message = f"No driver for {config['url']} and hunter3"
+        task = {"id": 0, "state": "FAILED", "trace": message, "retrying": message, "warnings": [message]}
+        status = {"connector": {"state": "FAILED", "trace": message}, "tasks": [task]}
+        responses = {"/connectors": {"c": {"status": status, "info": {"config": config}}},
+                     "/connectors/c/status": status, "/connectors/c/config": config, "/connectors/c/topics": {},
+                     "/connector-plugins/Jdbc/config": [{"name": "pin", "type": "PASSWORD"}]}
+
+        class Worker(http.server.BaseHTTPRequestHandler):
+            """A worker with a third-party plug-in, whose error messages quote its configuration."""
+
+            def do_GET(self):
+                self.send_response_only(200)
+                self.end_headers()
+                self.wfile.write(json.dumps(responses[self.path.split("?")[0]]).encode())
+
+        worker = self.enterContext(http.server.HTTPServer(("127.0.0.1", PORT_BASE + 60), Worker))
+        threading.Thread(target=worker.serve_forever, daemon=True).start()
+        self.addCleanup(worker.shutdown)
+        [listed] = self.console.get("connectors")["clusters"][0]["connectors"]
+        for shown in listed, self.console.get("connector", name="c"):
+            [task] = shown["tasks"]
+            self.assertEqual([shown["trace"], task["trace"], task["retrying"], *task["warnings"]],
+                             ["No driver for [hidden] and [hidden]"] * 4)
 
     def test_a_connector_is_created_and_changed_without_secrets_in_responses_or_the_audit_log(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())

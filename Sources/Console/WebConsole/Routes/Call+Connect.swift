@@ -15,10 +15,14 @@ extension Call {
             do {
                 let listed = try await worker.request(
                     "GET", ["connectors"], query: "expand=status&expand=info")
-                connectors = (listed.members ?? []).sorted { $0.name < $1.name }.map {
-                    Self.connector(
-                        $0.name, status: $0.value["status"],
-                        plugin: $0.value["info"]?["config"]?["connector.class"]?.string)
+                for member in (listed.members ?? []).sorted(by: { $0.name < $1.name }) {
+                    let config = ConnectWorker.config(in: member.value["info"]?["config"])
+                    // The list does not load the plug-ins' definitions, so any setting may be a password.
+                    let secrets = ConnectorSecrets(passwords: Set(config.keys))
+                    connectors.append(
+                        Self.connector(
+                            member.name, status: member.value["status"], config: config,
+                            secrets: secrets))
                 }
             } catch {
                 failure = error.message
@@ -44,7 +48,7 @@ extension Call {
             guard error.code == .forbidden else { throw error }
         }
         let shown = config.sorted { $0.key < $1.key }.map { ($0, secrets.shown($0, $1)) }
-        return Self.connector(name, status: status, plugin: config["connector.class"])
+        return Self.connector(name, status: status, config: config, secrets: secrets)
             .adding(["config": object(entries: shown), "topics": topics ?? .array([])])
     }
 
@@ -128,14 +132,19 @@ extension Call {
         }
     }
 
-    private static func connector(_ name: String, status: JSONValue?, plugin: String?)
-        -> JSONValue
-    {
+    /// Describes a connector and its tasks. The secrets that the worker's messages quote are masked.
+    private static func connector(
+        _ name: String, status: JSONValue?, config: [String: String], secrets: ConnectorSecrets
+    ) -> JSONValue {
+        func message(_ value: JSONValue?) -> String? {
+            guard let text = value?.string else { return nil }
+            return secrets.removed(from: text, config: config)
+        }
         func state(_ value: JSONValue?) -> JSONValue {
             object([
                 "state": value?["state"]?.string ?? "UNASSIGNED",
                 "worker": value?["worker_id"]?.string,
-                "trace": value?["trace"]?.string,
+                "trace": message(value?["trace"]),
             ])
         }
         // Only Martlet's workers report progress, retries and warnings.
@@ -146,14 +155,15 @@ extension Call {
                     "total": task["progress"]?["total"]?.number?.int64,
                 ])
             }
+            let warnings: [String] = (task["warnings"]?.array ?? []).compactMap { message($0) }
             return state(task).adding([
-                "id": task["id"], "progress": progress, "retrying": task["retrying"]?.string,
-                "warnings": (task["warnings"]?.array ?? []).compactMap(\.string),
+                "id": task["id"], "progress": progress, "retrying": message(task["retrying"]),
+                "warnings": warnings,
             ])
         }
         return state(status?["connector"]).adding([
             "name": name, "type": status?["type"]?.string ?? "unknown",
-            "class": plugin,
+            "class": config["connector.class"],
             "tasks": tasks,
         ])
     }

@@ -44,7 +44,13 @@ struct ConnectWorker: Sendable {
 
     /// Returns a connector's configuration, with its secrets.
     func config(of connector: String) async throws(APIError) -> [String: String] {
-        let members = try await request("GET", ["connectors", connector, "config"]).members ?? []
+        let body = try await request("GET", ["connectors", connector, "config"])
+        return Self.config(in: body)
+    }
+
+    /// Returns the settings in a JSON object of a worker's response.
+    static func config(in json: JSONValue?) -> [String: String] {
+        let members = json?.members ?? []
         return members.reduce(into: [:]) { $0[$1.name] = $1.value.string }
     }
 
