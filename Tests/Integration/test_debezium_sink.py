@@ -151,6 +151,14 @@ class UnchangedValues(SinkTestCase):
         self.assert_target("SELECT version, body, cardinality(vector), length(blobs[1]) FROM items",
                            [["1", "xxxx", "2000", "9000"]])
 
+    def test_a_truncated_value_that_cannot_be_read_from_the_table_keeps_its_whole_placeholder(self):
+        self.prepare("renamed", setup=LARGE, rows=1, column_truncate_to_4_chars="public.items.body")
+        self.start_streaming()
+        self.sql("BEGIN; UPDATE items SET version = 1; ALTER TABLE items RENAME body TO content; COMMIT")
+        self.wait_for_status("cannot be read")
+        self.wait(lambda: self.events()[-1]["op"] == "u", "the update")
+        self.assertEqual(self.events()[-1]["after"]["body"], PLACEHOLDER)
+
     def test_a_placeholder_without_a_row_is_a_warning_for_an_update_and_a_failure_for_a_changed_key(self):
         self.prepare_pipeline("absent", target="CREATE TABLE items (id int PRIMARY KEY, body jsonb NOT NULL)")
         key = [{"field": "id", "type": "int32"}]

@@ -198,7 +198,7 @@ final class ChangeDecoder {
         // Outside REPLICA IDENTITY FULL, which has all values, an update has an old row only if it changes the key.
         let isSuperseded =
             try type == "U" && !reselect(in: table, bytes: &bytes, changesKey: hasOld)
-        let after = try table.row(new, in: bytes)
+        let after = try table.row(new, in: bytes, keepsPlaceholders: !isSuperseded)
         guard let before, table.identityContainsKey, !before.key.isIdentical(to: after.key) else {
             if skipsUnchanged, before?.values.isIdentical(to: after.values) == true { return }
             return write(type == "I" ? .create : .update, to: table, rows: (before, after))

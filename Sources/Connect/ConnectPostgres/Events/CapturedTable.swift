@@ -89,7 +89,12 @@ final class CapturedTable {
     /// Converts a tuple whose cells refer to `bytes`. An old row has nulls outside the replica identity.
     ///
     /// The call may make a column optional, so read the schemas after it.
-    func row(_ tuple: Tuple, in bytes: [UInt8], isOld: Bool = false) throws -> Row {
+    ///
+    /// - Parameter keepsPlaceholders: If true, the placeholder for an unchanged value is neither hashed nor truncated,
+    ///   so that a sink recognizes it.
+    func row(
+        _ tuple: Tuple, in bytes: [UInt8], isOld: Bool = false, keepsPlaceholders: Bool = false
+    ) throws -> Row {
         guard tuple.cells.count == cellCount else { throw PgOutputReader.malformed }
         var row = Row(key: [], values: [])
         row.key.reserveCapacity(keyColumns.count)
@@ -99,7 +104,13 @@ final class CapturedTable {
         }
         for column in valueColumns {
             let value = try value(of: column, tuple.cells[column.index], bytes, isOld)
-            row.values.append(try column.redaction?.apply(to: value) ?? value)
+            if keepsPlaceholders, case .unchanged = tuple.cells[column.index],
+                column.redaction?.dependsOnValue == true
+            {
+                row.values.append(value)
+            } else {
+                row.values.append(try column.redaction?.apply(to: value) ?? value)
+            }
         }
         return row
     }
