@@ -156,6 +156,8 @@ final class MirrorCheckpointTask: SourceTask {
     /// because the group may have made progress there (KIP-545).
     private func commitInTarget() throws(ConnectError) -> Bool {
         try readTargetEnds(of: Set(checkpoints.values.flatMap(\.keys)))
+        // If a recreated partition has already grown beyond a checkpoint, only its new syncs reveal the loss.
+        try syncReader.readToEnd(receive)
         let valid = checkpoints.mapValues {
             $0.filter { targetEnds[$0.key] != nil && !isOutdated($0.value) }
         }
