@@ -43,10 +43,12 @@ final class TopicDeletionMonitor {
     }
 
     private func update(_ found: MetadataResponse.MetadataResponseTopic) {
+        // Brokers before Kafka 2.8 report no topic IDs, so an ID can appear during an upgrade.
+        let id = found.topicID == .zero ? nil : found.topicID
         if found.errorCode == .unknownTopicOrPartition {
             if exchange(&wasMissing, with: true) { reportDeletion() }
-        } else if found.errorCode == .none, found.topicID == topicID ?? found.topicID {
-            (topicID, wasMissing, deletion) = (found.topicID, false, nil)
+        } else if found.errorCode == .none, id == nil || topicID == nil || id == topicID {
+            (topicID, wasMissing, deletion) = (id ?? topicID, false, nil)
         } else if found.errorCode == .none {
             reportDeletion()
             close()
