@@ -123,6 +123,7 @@ class HTTPSink(SinkTestCase):
 
     def test_settings_that_would_change_the_requests_or_keep_failed_records_are_not_ignored(self):
         self.assert_rejected(self.config("t", "http://host/${order.id}"), "placeholders")
+        self.assert_rejected(self.config("t", "http://host", auth_type="OAUTH2"), "auth.type")
         for name in "regex_patterns", "batch_key_pattern", "http_proxy_host":
             self.assert_rejected(self.config("t", "http://host", **{name: "x"}), "not supported")
         self.assert_rejected(self.config("t", "http://host", behavior_on_error="ignore", reporter_error_topic_name="e"),
