@@ -25,8 +25,10 @@ final class ConsoleAPI: Sendable {
     private let thread: ClientThread
     private let sessions: SessionStore
     private let access: Cached<ClusterAccess>
+    /// Threads start on demand. Each request can have its own, so a slow validation does not delay other users.
     private let http = CurlHTTPClient(
-        concurrencyMax: 4, pendingMax: RequestLimiter.Kind.ordinary.concurrencyMax)
+        concurrencyMax: RequestLimiter.Kind.ordinary.concurrencyMax,
+        pendingMax: RequestLimiter.Kind.ordinary.concurrencyMax)
     private let limiter = Mutex(RequestLimiter())
 
     init(_ settings: ConsoleSettings, log: Log) throws(ClientSetupError) {

@@ -8,6 +8,7 @@ struct ConnectorSecretsTests {
     @Test(arguments: [
         ("pin", "1234", "[hidden]"), ("db.Password", "x", "[hidden]"),
         ("url", "jdbc:postgresql://db/shop?password=x", "[hidden]"),
+        ("url", "Server=db;PWD=x", "[hidden]"), ("service.apiKey", "x", "[hidden]"),
         ("url", "https://ann:x@example/", "https://[hidden]@example/"),
         ("header.converter", "StringConverter", "StringConverter"), ("topics", "orders", "orders"),
     ])
@@ -15,6 +16,14 @@ struct ConnectorSecretsTests {
         name: String, value: String, shown: String
     ) {
         #expect(secrets.shown(name, value) == shown)
+    }
+
+    @Test func `every setting of an unknown plug-in is a secret`() {
+        let unknown = ConnectorSecrets.withUnknownTypes(of: ["pin": "1234", "topics": "orders"])
+        #expect(
+            [unknown.shown("pin", "1234"), unknown.shown("topics", "orders")] == [
+                "[hidden]", "orders",
+            ])
     }
 
     @Test func `a message loses the secrets that it quotes`() {

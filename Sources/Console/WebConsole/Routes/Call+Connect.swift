@@ -17,8 +17,8 @@ extension Call {
                     "GET", ["connectors"], query: "expand=status&expand=info")
                 for member in (listed.members ?? []).sorted(by: { $0.name < $1.name }) {
                     let config = ConnectWorker.config(in: member.value["info"]?["config"])
-                    // The list does not load the plug-ins' definitions, so any setting may be a password.
-                    let secrets = ConnectorSecrets(passwords: Set(config.keys))
+                    // The list does not load the plug-ins' definitions.
+                    let secrets = ConnectorSecrets.withUnknownTypes(of: config)
                     connectors.append(
                         Self.connector(
                             member.name, status: member.value["status"], config: config,
@@ -124,6 +124,8 @@ extension Call {
                 "No Connect worker is configured. Set console.connect.urls, or pass --connect-url to "
                     + "martlet console.")
         }
+        // No broker authorizes the request itself, so a change must not rely on cached permissions.
+        if operation == .alter { await view.topology.invalidate() }
         try requireOnCluster(operation, in: try await view.topology.value())
         return settings.connectURLs.map {
             ConnectWorker(

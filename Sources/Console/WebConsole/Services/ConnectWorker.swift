@@ -61,18 +61,17 @@ struct ConnectWorker: Sendable {
 
     /// Returns the rules that hide the secrets of a connector with this configuration.
     func secrets(of config: [String: String]) async throws(APIError) -> ConnectorSecrets {
-        var passwords: [JSONValue] = []
+        guard let plugin = config["connector.class"] else { return .withUnknownTypes(of: config) }
         do {
-            if let plugin = config["connector.class"] {
-                passwords = try await definitions(of: plugin).filter {
-                    $0["type"]?.string == "PASSWORD"
-                }
+            let passwords = try await definitions(of: plugin).filter {
+                $0["type"]?.string == "PASSWORD"
             }
+            return ConnectorSecrets(passwords: Set(passwords.compactMap { $0["name"]?.string }))
         } catch {
             // The plug-in is not installed on this worker, or the worker predates KIP-769.
             guard error.code == .notFound || error.code == .invalidRequest else { throw error }
+            return .withUnknownTypes(of: config)
         }
-        return ConnectorSecrets(passwords: Set(passwords.compactMap { $0["name"]?.string }))
     }
 
     private static func body(of response: HTTPClientResponse) throws(APIError) -> JSONValue {

@@ -6,13 +6,24 @@ struct ConnectorSecrets {
     /// A setting whose name contains one of these words is a secret.
     private static let words = [
         "password", "passphrase", "secret", "token", "credential", "jaas", "authorization",
-        "header", "user.info", "private", "api.key", "access.key", "keystore.key",
+        "header", "user.info", "private", "api.key", "access.key", "keystore.key", "pwd", "apikey",
+        "api_key", "accesskey", "accountkey",
+    ]
+    /// Settings that Connect defines for every plug-in, and that are never secret.
+    private static let frameworkSettings = [
+        "name", "connector.class", "tasks.max", "topics", "topics.regex", "key.converter",
+        "value.converter", "header.converter",
     ]
     /// Shorter secrets are not replaced in messages, because they also occur in ordinary words.
     private static let quotedLengthMin = 4
 
     /// The settings that the connector's plug-in declares with the type PASSWORD.
     let passwords: Set<String>
+
+    /// Returns the rules for a connector whose plug-in's definitions are unknown, so that any setting may be a password.
+    static func withUnknownTypes(of config: [String: String]) -> ConnectorSecrets {
+        ConnectorSecrets(passwords: Set(config.keys).subtracting(frameworkSettings))
+    }
 
     /// Returns the value of a setting as the console shows it.
     func shown(_ name: String, _ value: String) -> String {
