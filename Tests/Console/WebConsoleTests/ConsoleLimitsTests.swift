@@ -34,6 +34,16 @@ struct ConsoleLimitsTests {
         #expect(results == [false, false, true, true])
     }
 
+    @Test func `failed logins with a revoked device token do not count against the new token`() {
+        var throttle = LoginThrottle()
+        let revoked = throttle.deviceToken(of: "ann", fresh: "old")
+        throttle.revokeDeviceToken(of: "ann")
+        let current = throttle.deviceToken(of: "ann", fresh: "new")
+        while throttle.admits("ann", from: "proxy", device: revoked) {}
+        let isAdmitted = throttle.admits("ann", from: "proxy", device: current)
+        #expect(isAdmitted)
+    }
+
     @Test func `one user may run only half of the concurrent requests`() {
         var limiter = RequestLimiter()
         let users: [Identifier?] = ["ann", "bob", nil]

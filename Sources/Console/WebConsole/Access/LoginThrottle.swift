@@ -72,6 +72,11 @@ struct LoginThrottle {
         }
     }
 
+    /// Discards a user's device token, so that a former holder of the password cannot use up its limit.
+    mutating func revokeDeviceToken(of user: Identifier) {
+        devices = devices.filter { $0.value != user }
+    }
+
     /// Returns the device token of a user who has logged in. If the user has none, `fresh` becomes the token.
     mutating func deviceToken(of user: Identifier, fresh: String) -> String {
         if let known = devices.first(where: { $0.value == user }) { return known.key }

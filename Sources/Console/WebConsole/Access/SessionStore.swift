@@ -195,6 +195,7 @@ actor SessionStore {
             {
                 log.info("consoleSessionRevoked", ["principal": entry.session.principal])
                 endSessions(of: entry.session.identity)
+                if let user = entry.session.user { throttle.revokeDeviceToken(of: user) }
             }
         }
         verifier = nil
