@@ -7,6 +7,9 @@ internal import Model
 struct ClusterChangeRecorder {
     private(set) var log = ClusterChangeLog()
 
+    /// Records that a snapshot has replaced the metadata. The changes that it contains are unknown.
+    mutating func recordSnapshot(now: Instant) { log.lastModified = now }
+
     /// Records the effect of one batch.
     ///
     /// - Parameter controller: The leader of the batch's term, if this node knows it.

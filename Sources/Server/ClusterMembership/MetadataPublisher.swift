@@ -140,6 +140,7 @@ package final class MetadataPublisher {
         hasACLChanges = true
         hasNewCredentials = true
         dynamicConfigs.hasChanges = true
+        recorder.recordSnapshot(now: loop.now)
         for shard in shards { shard.post { $0.snapshotLoaded() } }
         replayRecords(records, endingAt: position)
     }
