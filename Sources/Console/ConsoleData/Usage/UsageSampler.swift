@@ -8,7 +8,7 @@ internal import Platform
 /// The interval grows with the size of the cluster, so that sampling takes a roughly constant share of a processor.
 package actor UsageSampler {
     private static let intervalMin = Duration.seconds(2)
-    private static let intervalPerEntry = Duration.microseconds(500)
+    private static let intervalPerEntry = Duration.milliseconds(1)
     /// The minimum interval while no page is open, and the time after which a page counts as closed.
     private static let idleInterval = Duration.seconds(20)
     /// How long a request waits for a sample if there is no recent one.
