@@ -54,7 +54,7 @@ PARTS = {
     "client": (client_bench.measure, 5, 20), "groups": (groups, 100, 0), "counts": (requests, 25, 0),
     "planner": (planner.measure, 0, 30),
     "registry": (registry.lookups, 15, 2), "schema-validation": (registry.validation, 25, 0),
-    "console": (console_bench.measure, 80, 50),
+    "console": (console_bench.measure, 80, 150),
     "streams": (streams.compare, 210, 45), "streams-recovery": (streams.recover, 40, 2)}
 QUICK = ("loads", "start", "idle")
 WORKLOAD_SECONDS = (3, 4)

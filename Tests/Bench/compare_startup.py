@@ -39,8 +39,17 @@ def measure(binary):
         return elapsed * 1e3, nanoseconds / 1e6, int(status["VmRSS:"]) / 1024, int(status["RssAnon:"]) / 1024
 
 
+def evict(path):
+    """Removes a file from the page cache. A file that was just written is cached in larger units, which adds 3 MiB."""
+    with open(path, "rb") as file:
+        os.fsync(file.fileno())
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def main():
     binaries, rounds = [os.path.abspath(path) for path in sys.argv[1:3]], int(sys.argv[3]) if sys.argv[3:] else 25
+    for binary in binaries:
+        evict(binary)
     # The first round loads the binaries into the page cache, and is not reported.
     results = [[measure(binary) for binary in binaries] for _ in range(rounds + 1)][1:]
     old, new = ([statistics.median(values) for values in zip(*runs)] for runs in zip(*results))

@@ -11,7 +11,8 @@ from loads import MartletCluster, send
 from usage import cpu, prefault_memory, resident
 
 TOPICS, EACH, GROUPS = 100, 100, 1_000
-WORKLOADS = [Load(records=3_000_000), Load(records=20_000_000, size=100)]
+# A run should last about as long as the interval between two samples, which is 23 s for this cluster.
+WORKLOADS = [Load(records=7_000_000), Load(records=50_000_000, size=100)]
 
 
 class OpenPage(threading.Thread):
@@ -22,11 +23,14 @@ class OpenPage(threading.Thread):
         self.console, self.is_closed, self.failure = console, threading.Event(), None
 
     def run(self):
-        version = ""
+        version, polls = "", 0
         try:
             while not self.is_closed.wait(1 if version else 0):
                 version = self.console.get("cluster", since=version)["version"]
                 self.console.get("timeline", limit=4)
+                if polls % 5 == 0:
+                    self.console.get("balancer")
+                polls += 1
         except (AssertionError, OSError) as error:
             self.failure = error
 
