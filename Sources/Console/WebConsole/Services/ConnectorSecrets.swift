@@ -20,7 +20,7 @@ struct ConnectorSecrets {
     /// The settings that the connector's plug-in declares with the type PASSWORD.
     let passwords: Set<String>
 
-    /// Returns the rules for a connector whose plug-in's definitions are unknown, so that any setting may be a password.
+    /// Returns the rules for a plug-in whose definitions are unknown, so that any setting may be a password.
     static func withUnknownTypes(of config: [String: String]) -> ConnectorSecrets {
         ConnectorSecrets(passwords: Set(config.keys).subtracting(frameworkSettings))
     }
