@@ -299,12 +299,12 @@ class WithAuthentication(unittest.TestCase):
         eventually(lambda: code(bob.try_get("records", topic="shared")) == "forbidden", "the revocation")
 
     def test_a_cached_name_disappears_when_its_acl_is_removed(self):
-        self.admin.create_topic("lent")
+        self.admin.create_topic("revoked")
         bob = self.user("bob", mechanism="PLAIN")
-        self.admin.post("acls/create", **self.acl("bob", "DESCRIBE", "lent"))
-        bob.wait("topics", lambda found: "lent" in json.dumps(found))
-        self.admin.post("acls/delete", **self.acl("bob", "DESCRIBE", "lent"))
-        bob.wait("topics", lambda found: "lent" not in json.dumps(found))
+        self.admin.post("acls/create", **self.acl("bob", "DESCRIBE", "revoked"))
+        bob.wait("topics", lambda found: "revoked" in json.dumps(found))
+        self.admin.post("acls/delete", **self.acl("bob", "DESCRIBE", "revoked"))
+        bob.wait("topics", lambda found: "revoked" not in json.dumps(found))
 
     def test_actions_run_under_the_acls_of_the_user_and_are_logged_without_secrets(self):
         ann = self.user("ann")
