@@ -16,6 +16,7 @@ from cluster import BINARY, decode_binary_at
 from cluster_state import read_partition
 from databases import eventually
 
+ONE_WAY = ["--clusters", "B"]
 REPLICATED = ("checkpoints.topic", "heartbeats.topic", "offset-syncs.topic", "offset.storage", "status.storage",
               "config.storage")
 PERIODIC = ("sync.group.offsets", "emit.checkpoints", "refresh.groups", "refresh.topics", "sync.topic.configs",

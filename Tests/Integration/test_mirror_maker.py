@@ -12,7 +12,7 @@ from confluent_kafka.admin import NewPartitions, NewTopic
 from cluster import PORT_BASE, Cluster, run
 from databases import eventually
 from logins import PASSWORDS, LoginCluster, plain
-from mirror_maker import MirrorMaker, Site, flow_settings
+from mirror_maker import ONE_WAY, MirrorMaker, Site, flow_settings
 from standalone_worker import StandaloneWorker
 
 SMALL = {"group_initial_rebalance_delay_ms": 0, "offsets_topic_num_partitions": 1,
@@ -360,7 +360,8 @@ class BadInput(TwoClusters):
         self.a.produce("x" * 249, [1])
         self.a.produce("orders", range(3))
         self.a.commit("billing", "orders", 3)
-        mirror = self.start_mirror(listener(0))
+        # The other flow would create a heartbeats topic. Its discovery restarts the task and resets the metrics.
+        mirror = self.start_mirror(listener(0), ONE_WAY)
         mirror.wait("the group's offset", lambda: self.b.committed("billing", "A.orders") == 3)
         self.assertRegex(mirror.log(), r"topicNotCreated .*topic=A\.x{249} .* flow=A->B")
         self.assertIn("internalRecordsIgnored", mirror.log())

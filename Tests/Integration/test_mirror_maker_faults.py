@@ -11,10 +11,9 @@ from certificates import encrypt
 from cluster import Cluster
 from databases import eventually
 from logins import PASSWORDS, LoginCluster, scram
-from mirror_maker import REPLICATED, MirrorMaker, Site, flow_settings
+from mirror_maker import ONE_WAY, REPLICATED, MirrorMaker, Site, flow_settings
 
 STATUS = "/A/B/connectors/MirrorSourceConnector/status"
-ONE_WAY = ["--clusters", "B"]
 
 
 def delete(site, topic):
@@ -85,7 +84,9 @@ class RecreatedTopics(base.TwoClusters):
         self.a.produce("orders", range(50, 150))
         self.wait_for_copies(mirror, range(50, 150))
         self.a.commit("current", "orders", 60)
-        mirror.wait("the new offset", lambda: self.b.committed("current", "A.orders") in (9, 10))
+        mirror.wait("the new offset", lambda: self.b.committed("current", "A.orders") > 0)
+        # Older syncs are thinned out, so the group may repeat records. Its first unread record is at offset 10.
+        self.assertLessEqual(self.b.committed("current", "A.orders"), 10)
         self.assertEqual(self.b.committed("behind", "A.orders"), 0)
 
 
