@@ -15,6 +15,7 @@ from confluent_kafka import Producer
 
 import cluster as nodes
 from cluster import Cluster
+from databases import eventually
 
 LOGS = 24
 PAUSE = 0.1
@@ -104,7 +105,8 @@ class Recovery(unittest.TestCase):
         shown = [line for _, _, metrics in responses if metrics for line in metrics[1].splitlines()
                  if line.startswith(gauge)]
         self.assertTrue(any(float(line.split()[-1]) > 0 for line in shown), shown[:3])
-        self.assertEqual(float(shown[-1].split()[-1]), 0)
+        # The node updates the gauge every 100 ms, so it may become ready first.
+        eventually(lambda: re.search(rf"(?m)^{re.escape(gauge)}.* 0$", self.node.metrics()), "no remaining logs")
         self.assertIn(" logsRemaining ", self.node.tail(200))
         together, _ = self.reopen(4)
         print(f"{LOGS} logs: one thread {alone:.2f} s, four {together:.2f} s", flush=True)
