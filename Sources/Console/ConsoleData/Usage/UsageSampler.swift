@@ -68,7 +68,9 @@ package actor UsageSampler {
     /// Takes a sample and returns the time until the next one is due.
     private func takeSample() async -> Duration {
         do {
-            let (topology, listed) = (try await topology.value(), try await groups.value())
+            // A broker that has just failed delays the list of groups. The later topology omits that broker.
+            let listed = try await groups.value()
+            let topology = try await topology.value()
             let sample = await UsageSample.load(topology, listed, after: latest, using: admin, ages)
             latest = sample
             history.append(sample)
