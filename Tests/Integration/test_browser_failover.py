@@ -97,6 +97,17 @@ class Failover(BrowserTestCase):
         self.browser.until("the offline tile", lambda: self.has_tile(3, "bad-fill"))
         self.browser.row("partitions", {"Topic": "single", "Status": "Offline"})
 
+    def test_a_partition_that_rejects_writes_is_shown_before_other_under_replicated_ones(self):
+        for name, assignment in ("available", "1:2:3"), ("blocked", "1:3"):
+            self.tool("topics", "--create", "--topic", name, "--replica-assignment", assignment,
+                      "--config", "min.insync.replicas=2")
+        self.open(self.cluster)
+        self.cluster.nodes[3].kill()
+        self.browser.shows("1 partition under min ISR", ".page-title")
+        self.browser.row("partitions", {"Topic": "blocked", "Status": "Under min ISR: rejects acks=all"})
+        self.browser.row("partitions", {"Topic": "available", "Status": "Under-replicated"})
+        self.browser.shows("blocked", "tbody tr:first-child")
+
     def test_a_reassignment_is_started_shown_and_cancelled(self):
         browser = self.browser
         self.create_topic("moving", "1:2")

@@ -16,6 +16,8 @@ package final class ClusterView: Sendable {
     package let topology: Cached<Topology>
     package let quorum: Cached<QuorumDescription>
     package let groups: Cached<[ListedGroup]>
+    /// The `min.insync.replicas` of each under-replicated topic whose configuration the user may describe.
+    package let minInSync: Cached<[Identifier: Int]>
     package let sampler: UsageSampler
     /// The changes that this view has observed. It stays empty in a console that a node serves.
     package let changes = ChangeDetector()
@@ -60,6 +62,13 @@ package final class ClusterView: Sendable {
         }
         groups = Cached(maxAge: .seconds(1)) { () throws(ClientError) in
             try await ListedGroup.load(try await topology.value(), using: reader)
+        }
+        minInSync = Cached(maxAge: .seconds(2)) { () throws(ClientError) in
+            let topics = try await topology.value().topics.filter {
+                $0.problemCounts.underReplicated > 0
+            }
+            return try await reader.topicConfig("min.insync.replicas", of: topics.map(\.name))
+                .compactMapValues { Int($0) }
         }
         sampler = UsageSampler(
             background, ages: RecordAges(reader), topology: topology, groups: groups)

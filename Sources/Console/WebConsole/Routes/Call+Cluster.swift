@@ -42,11 +42,24 @@ extension Call {
             "controllerId": quorum.flatMap { $0.leaderID == .none ? nil : $0.leaderID },
             "brokers": brokers, "quorum": quorum.map(Self.json), "totals": totals,
             "quorumForbidden": !topology.allowsOnCluster(.describe),
+            "minInSync": await minInSync(of: topology),
             "history": Self.throughput(history) { $0.cluster },
         ])
         // The partitions are most of the response, so the optimized module writes them.
         let topics = try parameters.optionalText("since") == version ? "null" : topology.topicsJSON
         return HTTPResponse(jsonText: head.text().dropLast() + ",\"topics\":" + topics + "}")
+    }
+
+    /// Returns the `min.insync.replicas` of the under-replicated topics, as far as they are known without delay.
+    private func minInSync(of topology: Topology) async -> [JSONValue] {
+        let topics = topology.topics.filter { $0.problemCounts.underReplicated > 0 }
+        guard !topics.isEmpty,
+            let known = await view.minInSync.value(
+                waitingAtMost: .milliseconds(100), staleMax: .seconds(10))
+        else { return [] }
+        return topics.compactMap { topic in
+            known[topic.name].map { object(["topic": topic.name, "replicas": $0]) }
+        }
     }
 
     private static func json(of quorum: QuorumDescription) -> JSONValue {

@@ -12,14 +12,23 @@ export const partitionName = (topic, index) => `${topic}-${index}`;
  * Returns the resource for `GET /api/cluster`, with partitions as objects.
  *
  * `moves` maps the name of each partition whose leader changed recently to `{ from, to, time }`. `topics` and `moves`
- * keep their identity while they are unchanged, so that the map can skip its layout and drawing.
+ * keep their identity while they are unchanged, so that the map can skip its layout and drawing. `underMinIsr` is the
+ * set of partitions that have a leader but reject writes with acks=all.
  */
 export function liveCluster() {
   return live('cluster', 1, async (signal, previous) => {
     const cluster = await get('cluster', { since: previous?.version }, signal);
     const topics = cluster.topics?.map(expand) ?? previous.topics;
-    return { ...cluster, topics, moves: previous ? recentMoves(previous, topics, cluster.time) : new Map() };
+    const moves = previous ? recentMoves(previous, topics, cluster.time) : new Map();
+    return { ...cluster, topics, moves, underMinIsr: underMinIsr(topics, cluster.minInSync) };
   });
+}
+
+function underMinIsr(topics, minInSync) {
+  const minimums = new Map(minInSync.map(({ topic, replicas }) => [topic, replicas]));
+  return new Set(topics.filter(({ name }) => minimums.has(name)).flatMap(({ partitions }) => partitions)
+    .filter(({ topic, leader, replicas, isr }) => (
+      leader >= 0 && isr.length < Math.min(minimums.get(topic), replicas.length))));
 }
 
 function expand(topic) {

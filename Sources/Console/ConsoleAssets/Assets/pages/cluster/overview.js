@@ -41,11 +41,12 @@ export default function overviewPage() {
 const lacksController = ({ controllerId, quorumForbidden }) => controllerId === null && !quorumForbidden;
 
 function healthBadge({ data: cluster, error }) {
-  const { brokers, totals } = cluster;
+  const { brokers, totals, underMinIsr } = cluster;
   const down = brokers.filter((broker) => broker.state === 'down').length;
   if (error) return badge('neutral', 'Health unknown');
   if (lacksController(cluster)) return badge('bad', 'No controller responds');
   if (totals.offline > 0) return badge('bad', `${plural(totals.offline, 'partition')} offline`);
+  if (underMinIsr.size > 0) return badge('bad', `${plural(underMinIsr.size, 'partition')} under min ISR`);
   if (down > 0) return badge('warning', `${plural(down, 'broker')} down`);
   if (totals.underReplicated > 0) return badge('warning', 'Replicas are catching up');
   return badge('good', 'Healthy');
@@ -84,10 +85,13 @@ function throughput({ history: { times, recordsPerSecond } }) {
     timeChart({ label: 'Records per second', times, values: recordsPerSecond, format: rate }));
 }
 
-function unhealthyPartitions({ topics }, lags) {
-  const rows = memoize('unhealthy partitions', [topics], () => (
-    topics.flatMap(({ partitions }) => partitions).filter((partition) => !isHealthy(partition))
-      .sort((first, second) => (second.leader < 0) - (first.leader < 0))));
+function unhealthyPartitions({ topics, underMinIsr }, lags) {
+  const severity = (partition) => (partition.leader < 0 ? 2 : Number(underMinIsr.has(partition)));
+  const status = (row) => (underMinIsr.has(row) ? badge('bad', 'Under min ISR: rejects acks=all') : partitionBadge(row));
+  const rows = memoize('unhealthy partitions', [topics, underMinIsr.size], () => (
+    topics.toSorted((first, second) => isInternal(first) - isInternal(second))
+      .flatMap(({ partitions }) => partitions).filter((partition) => !isHealthy(partition))
+      .sort((first, second) => severity(second) - severity(first))));
   const lagByName = new Map(lags.toSorted((first, second) => first.lag - second.lag)
     .map(({ topic, partition, lag }) => [partitionName(topic, partition), lag]));
   return rows.length > 0 && card({ title: 'Partitions that need attention' }, table({
@@ -95,7 +99,7 @@ function unhealthyPartitions({ topics }, lags) {
     columns: [
       { label: 'Topic', value: (row) => row.topic, cell: (row) => topicLink(row.topic) },
       numberColumn('Partition', (row) => row.index),
-      { label: 'Status', cell: partitionBadge },
+      { label: 'Status', cell: status },
       { label: 'Leader', value: (row) => row.leader, cell: (row) => brokerLink(row.leader) },
       { label: 'Replicas', cell: replicaList },
       numberColumn('Records behind', (row) => lagByName.get(row.name)),
