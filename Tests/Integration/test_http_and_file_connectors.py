@@ -121,6 +121,18 @@ class HTTPSink(SinkTestCase):
         self.assertRegex(self.failure("redirected"), "HTTP 307.*Set http.api.url to the final URL")
         self.assertEqual(other.requests, [])
 
+    def test_keys_that_would_change_the_resource_or_exceed_the_url_limit_are_dead_letters(self):
+        endpoint = self.endpoint(lambda _: OK)
+        rejected = [(b"", None), (b"..", "a"), (b"/" * 500_000, "b")]
+        for key, value in *rejected, (b"k", None), (b"", "c"):
+            self.produce("keys", [value], key=key)
+        self.sink("keys", endpoint.url + "/items/${key}", behavior_on_null_values="delete", max_retries=0,
+                  errors_deadletterqueue_topic_name="dead-keys", **DEAD_LETTERS)
+        self.wait_for_commit("keys", 5)
+        self.assertEqual([(request.command, request.path) for request in endpoint.requests],
+                         [("DELETE", "/items/k"), ("POST", "/items/")])
+        self.assertEqual([len(record.key()) for record in self.reader.read("dead-keys")], [0, 2, 500_000])
+
     def test_settings_that_would_change_the_requests_or_keep_failed_records_are_not_ignored(self):
         self.assert_rejected(self.config("t", "http://host/${order.id}"), "placeholders")
         self.assert_rejected(self.config("t", "http://host", auth_type="OAUTH2"), "auth.type")

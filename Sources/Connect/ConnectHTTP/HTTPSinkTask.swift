@@ -17,6 +17,8 @@ final class HTTPSinkTask: SinkTask {
 
     /// The format of dates in HTTP headers (RFC 9110, section 5.6.7).
     private static let dateFormat = DateFormat(constant: "EEE, dd MMM yyyy HH:mm:ss 'GMT'")
+    /// The limit on a URL, in bytes. libcurl reports a much longer one like a network error, which would be retried.
+    private static let urlLengthMax = 64 << 10
 
     private let context: any SinkTaskContext
     private let client: InterruptibleHTTPClient
@@ -135,13 +137,7 @@ final class HTTPSinkTask: SinkTask {
         } else {
             request.body = try body(of: batch.records)
         }
-        guard dotSegmentCount(in: batch.url) == dotSegmentCount(in: url.render(["topic", "key"]))
-        else {
-            throw ConnectError(
-                .data,
-                "The key at offset \(first.offset) of \(first.origin) would form the path segment '.' or '..'.",
-                remedy: "Put ${key} into the URL's query, or configure a dead-letter topic.")
-        }
+        try checkURL(of: batch)
         let response = try client.perform(request, to: "the HTTP endpoint")
         if response.isSuccess { return }
         requestedDelay = response.header("Retry-After").flatMap(delay) ?? .zero
@@ -169,10 +165,37 @@ final class HTTPSinkTask: SinkTask {
             ?? Self.dateFormat.parse(text).map { .milliseconds($0 &- context.currentTimeMillis) }
     }
 
-    /// Counts the path segments that a server resolves to another resource. Percent-encoding does not prevent that.
-    private func dotSegmentCount(in url: String) -> Int {
-        url.utf8.prefix { $0 != UInt8(ascii: "?") }.split(separator: UInt8(ascii: "/"))
-            .count { $0.elementsEqual(".".utf8) || $0.elementsEqual("..".utf8) }
+    /// Throws if the key makes the URL too long, or makes it refer to another resource than the record's.
+    private func checkURL(of batch: Batch) throws(ConnectError) {
+        let first = batch.records[0]
+        let subject = "The key at offset \(first.offset) of \(first.origin)"
+        guard batch.url.utf8.count <= Self.urlLengthMax else {
+            throw ConnectError(
+                .data, "\(subject) makes the URL longer than \(Self.urlLengthMax) bytes.",
+                remedy: "Shorten the key with a transform, or configure a dead-letter topic.")
+        }
+        let ordinary = url.render(["topic", "key"])
+        func addsSegment(_ text: String) -> Bool {
+            segmentCount(of: text, in: batch.url) > segmentCount(of: text, in: ordinary)
+        }
+        // A server resolves these segments to another resource. Percent-encoding does not prevent that.
+        if addsSegment(".") || addsSegment("..") {
+            throw ConnectError(
+                .data, "\(subject) would form the path segment '.' or '..'.",
+                remedy: "Put ${key} into the URL's query, or configure a dead-letter topic.")
+        }
+        if first.record.value.value.isNull, addsSegment("") {
+            throw ConnectError(
+                .data, "\(subject) is empty, so the request could delete a whole collection.",
+                remedy: "Filter the record with a transform, or configure a dead-letter topic.")
+        }
+    }
+
+    /// Counts the path segments of a URL that are equal to `text`.
+    private func segmentCount(of text: String, in url: String) -> Int {
+        url.utf8.prefix { $0 != UInt8(ascii: "?") }
+            .split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)
+            .count { $0.elementsEqual(text.utf8) }
     }
 
     private func body(of records: [SinkRecord]) throws(ConnectError) -> SharedBytes {
