@@ -57,6 +57,11 @@ extension HTTPClientRequest {
                 throw InvalidRequestSetting(
                     problem: ConfigProblem("headers", "Each header must have the form name:value."))
             }
+            // A fixed length would truncate the bodies, although the server accepts the requests.
+            guard parts[0].lowercased() != "content-length" else {
+                throw InvalidRequestSetting(
+                    problem: ConfigProblem("headers", "Remove Content-Length. The sink sets it."))
+            }
             headers.append(HTTPHeaderField(parts[0], parts[1]))
         }
         if !headers.contains(where: { $0.name.lowercased() == "content-type" }) {
