@@ -224,6 +224,15 @@ class S3Sink(SinkTestCase):
         self.assertEqual(self.ids("days/times"), {"d=2024-03-30/times+0+0000000000.json": [0],
                                                   "d=2024-03-31/times+0+0000000001.json": [1, 2, 3]})
 
+    def test_a_time_field_may_lack_seconds_or_have_a_space_before_the_time(self):
+        times = ["2024-03-01T10:30Z", "2024-03-01T12:30+02:00", "2024-03-01T10", "2024-03-01T09-01",
+                 "2024-03-01 10:30:00.5", "2024-02-29 23:30:00-11", "2024-03-01 10:30", "2024-03-01 11:30+01:00"]
+        self.produce("short", [{"id": index, "timestamp": time} for index, time in enumerate(times)])
+        self.sink("short", partitioner_class="HourlyPartitioner", timestamp_extractor="RecordField", flush_size=8)
+        self.wait_for_commit("short", 8)
+        self.assertEqual(self.ids("short"),
+                         {"year=2024/month=03/day=01/hour=10/short+0+0000000000.json": list(range(8))})
+
     def test_a_multipart_gzip_object_is_complete_although_every_request_fails_once(self):
         seen = set()
 

@@ -10,9 +10,18 @@ struct Partitioner {
         case time(DateFormat, duration: Int64)
     }
 
+    /// Parsing ignores trailing text, so each format precedes those that are prefixes of it.
     private static let isoFormats = [
         DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ssZ"),
         DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ss"),
+        DateFormat(constant: "yyyy-MM-dd'T'HH:mmZ"),
+        DateFormat(constant: "yyyy-MM-dd'T'HH:mm"),
+        DateFormat(constant: "yyyy-MM-dd'T'HHZ"),
+        DateFormat(constant: "yyyy-MM-dd'T'HH"),
+        DateFormat(constant: "yyyy-MM-dd HH:mm:ssZ"),
+        DateFormat(constant: "yyyy-MM-dd HH:mm:ss"),
+        DateFormat(constant: "yyyy-MM-dd HH:mmZ"),
+        DateFormat(constant: "yyyy-MM-dd HH:mm"),
         DateFormat(constant: "yyyy-MM-dd"),
     ]
 
