@@ -133,6 +133,12 @@ class HTTPSink(SinkTestCase):
                          [("DELETE", "/items/k"), ("POST", "/items/")])
         self.assertEqual([len(record.key()) for record in self.reader.read("dead-keys")], [0, 2, 500_000])
 
+    def test_fetch_limits_of_zero_do_not_stall_the_task(self):
+        self.produce("zero", ["a", "b"])
+        self.sink("zero", self.endpoint(lambda _: OK).url, consumer_override_fetch_max_bytes=0,
+                  consumer_override_max_partition_fetch_bytes=0)
+        self.wait_for_commit("zero", 2)
+
     def test_settings_that_would_change_the_requests_or_keep_failed_records_are_not_ignored(self):
         self.assert_rejected(self.config("t", "http://host/${order.id}"), "placeholders")
         self.assert_rejected(self.config("t", "http://host", auth_type="OAUTH2"), "auth.type")

@@ -138,7 +138,7 @@ extension ConsumerStateMachine {
     ) {
         var nodes: [BrokerID] = []
         var byNode: [BrokerID: [Int]] = [:]
-        let limit = configuration.partitionMaxBytes
+        let limit = max(configuration.partitionMaxBytes, 1)
         for index in cursors.indices where cursors[index].isFetchable(below: limit) {
             guard
                 let view = fetchableMetadata(
@@ -199,7 +199,7 @@ extension ConsumerStateMachine {
                     currentEpoch: view?.leaderEpoch ?? .none, offset: cursor.fetchOffset,
                     // Send the epoch only to the leader. A lagging follower would wrongly report divergence.
                     lastEpoch: comparesEpochs && node == view?.leader ? cursor.fetchEpoch : .none,
-                    bytesMax: configuration.partitionMaxBytes))
+                    bytesMax: max(configuration.partitionMaxBytes, 1)))
         }
         let plan = sessions[node, default: FetchSessionHandler()].next(wanted)
         fetches[node] = makeInFlightRequest(indices, now)
@@ -216,7 +216,7 @@ extension ConsumerStateMachine {
         var request = FetchRequest()
         request.maxWaitMs = Int32(clamping: configuration.maxWait.inMilliseconds)
         request.minBytes = Int32(clamping: configuration.minBytes)
-        request.maxBytes = Int32(clamping: configuration.maxBytes)
+        request.maxBytes = Int32(clamping: bufferMax)
         request.isolationLevel = configuration.isolationLevel.rawValue
         request.rackID = configuration.rack
         request.sessionID = plan.sessionID

@@ -43,8 +43,8 @@ struct ConsumerStateMachine {
     /// The wall-clock time of the last loop iteration, used to resolve time-based start positions.
     var wallTime = Timestamp(0)
 
-    /// The number of buffered bytes at which fetching stops.
-    var bufferMax: Int { configuration.maxBytes }
+    /// The number of buffered bytes at which fetching stops. As in Kafka, a limit of 0 still fetches one batch.
+    var bufferMax: Int { max(configuration.maxBytes, 1) }
 
     init(_ configuration: ConsumerConfiguration, client: ClientConfiguration, random: PRNG) {
         self.configuration = configuration
