@@ -5,8 +5,12 @@ import email.utils
 import json
 import os
 import re
+import signal
 import threading
 import time
+
+from confluent_kafka import TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from databases import eventually
 from sink_test_case import DEAD_LETTERS, PLAIN_JSON, STRINGS, SinkTestCase, dotted
@@ -138,6 +142,23 @@ class HTTPSink(SinkTestCase):
         self.sink("zero", self.endpoint(lambda _: OK).url, consumer_override_fetch_max_bytes=0,
                   consumer_override_max_partition_fetch_bytes=0)
         self.wait_for_commit("zero", 2)
+
+    def test_records_that_kafka_deleted_before_the_task_consumed_them_are_reported(self):
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        self.produce("expired", ["a"])
+        self.sink("expired", self.endpoint(lambda _: OK).url)
+        self.wait_for_commit("expired", 1)
+        self.worker.process.send_signal(signal.SIGSTOP)
+        try:
+            # A fetch request that is in flight may still return the first of these batches.
+            self.produce("expired", ["b"])
+            self.produce("expired", ["c", "d", "e"])
+            for result in admin.delete_records([TopicPartition("expired", 0, 4)]).values():
+                result.result(60)
+        finally:
+            self.worker.process.send_signal(signal.SIGCONT)
+        self.wait_for_commit("expired", 5)
+        self.assertRegex(self.worker.log(), "sinkOffsetReset .*partition=expired-0 expected=[12] actual=4")
 
     def test_settings_that_would_change_the_requests_or_keep_failed_records_are_not_ignored(self):
         self.assert_rejected(self.config("t", "http://host/${order.id}"), "placeholders")

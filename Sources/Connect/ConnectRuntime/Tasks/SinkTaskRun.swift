@@ -16,6 +16,8 @@ final class SinkTaskRun {
         var consumed: Int64
         /// The offset from which records must be consumed again if the task loses its buffered records.
         var safe: Int64
+        /// The offset at which the next fetched data should start, or nil after a seek.
+        var nextFetched: Int64?
     }
 
     private static let pollInterval = Duration.milliseconds(500)
@@ -144,6 +146,8 @@ final class SinkTaskRun {
         if positions[partition] == nil {
             positions[partition] = Position(consumed: first, safe: first)
         }
+        warnIfReset(partition, to: first)
+        positions[partition]?.nextFetched = chunk.nextOffset.rawValue
         if fetched.isEmpty { fetched = [] }
         do { try chunk.forEachRecord { fetched.append($0) } } catch {
             throw .failed("consume from Kafka", error)
@@ -153,6 +157,18 @@ final class SinkTaskRun {
         {
             control.track(topic: partition.topic)
         }
+    }
+
+    /// Logs that the consumer has applied `auto.offset.reset`, or has followed a truncation.
+    private func warnIfReset(_ partition: SinkPartition, to offset: Int64) {
+        guard let expected = positions[partition]?.nextFetched, expected != offset else { return }
+        let cause =
+            offset > expected
+            ? "Kafka deleted records before the task consumed them."
+            : "The partition was truncated or recreated."
+        services.log.warn(
+            "sinkOffsetReset",
+            ["partition": partition, "expected": expected, "actual": offset, "cause": cause])
     }
 
     // MARK: Records
@@ -220,6 +236,7 @@ final class SinkTaskRun {
             for partition in partitions where isPaused && seeks[partition] == nil {
                 guard let position = positions[partition] else { continue }
                 discardRecords(of: [partition])
+                positions[partition]?.nextFetched = nil
                 consumer.seek(to: [TopicPartition(partition): Offset(position.consumed)])
             }
         }
