@@ -160,6 +160,20 @@ class HTTPSink(SinkTestCase):
         self.wait_for_commit("expired", 5)
         self.assertRegex(self.worker.log(), "sinkOffsetReset .*partition=expired-0 expected=[12] actual=4")
 
+    def test_a_recreated_topic_is_consumed_from_its_start_although_it_has_grown_past_the_tasks_offset(self):
+        admin, endpoint = AdminClient({"bootstrap.servers": self.cluster.bootstrap}), self.endpoint(lambda _: OK)
+        self.produce("recreated", ["a", "b"])
+        self.sink("recreated", endpoint.url)
+        self.wait_for_commit("recreated", 2)
+        self.worker.process.send_signal(signal.SIGSTOP)
+        try:
+            admin.delete_topics(["recreated"])["recreated"].result(60)
+            self.produce("recreated", ["c", "d", "e"])
+        finally:
+            self.worker.process.send_signal(signal.SIGCONT)
+        self.wait_for_commit("recreated", 3)
+        self.assertEqual(b"".join(request.body for request in endpoint.requests), b"abcde")
+
     def test_settings_that_would_change_the_requests_or_keep_failed_records_are_not_ignored(self):
         self.assert_rejected(self.config("t", "http://host/${order.id}"), "placeholders")
         self.assert_rejected(self.config("t", "http://host", auth_type="OAUTH2"), "auth.type")

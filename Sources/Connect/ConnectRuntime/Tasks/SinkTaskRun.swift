@@ -44,6 +44,8 @@ final class SinkTaskRun {
     private var lastPoll = Duration.zero
     private var lastCommit: Duration
     private var knownTopics: Set<Identifier> = []
+    /// The ID of each assigned topic, and the ID that it replaced, which a broker with stale metadata may still report.
+    private var topicIDs: [Identifier: (current: TopicID, former: TopicID?)] = [:]
 
     init(_ control: RunControl, _ services: PluginServices) throws(ConnectError) {
         (self.control, self.services, lastCommit) = (control, services, services.uptime)
@@ -121,7 +123,9 @@ final class SinkTaskRun {
         defer { lastPoll = services.uptime }
         switch try consumer.poll(for: timeout, takesRecords: takesRecords, control.interruption) {
         case .chunks(let chunks):
-            for chunk in chunks { try append(chunk) }
+            // The check follows the fetch, so the IDs are at least as recent as the data.
+            let rewound = try rewindRecreatedTopics()
+            for chunk in chunks where !rewound.contains(chunk.partition.topic) { try append(chunk) }
             return true
         case .rebalance(.assigned(let partitions)):
             context.assignment = (context.assignment + partitions.map(SinkPartition.init)).sorted()
@@ -157,6 +161,31 @@ final class SinkTaskRun {
         {
             control.track(topic: partition.topic)
         }
+    }
+
+    /// Restarts the topics that have a new ID from their beginning, and returns them. The consumer would otherwise
+    /// continue at the offsets of the deleted topic, and skip the first records of a new one that has grown past them.
+    private func rewindRecreatedTopics() throws(ConnectError) -> Set<Identifier> {
+        let assigned = Dictionary(grouping: context.assignment) { Identifier($0.topic) }
+        topicIDs = topicIDs.filter { assigned[$0.key] != nil }
+        var rewound: Set<Identifier> = []
+        for (topic, id) in try consumer.topicIDs(of: Array(assigned.keys)).sorted(by: {
+            $0.key < $1.key
+        }) {
+            let known = topicIDs[topic]
+            guard id != known?.current, id != known?.former else { continue }
+            topicIDs[topic] = (id, known?.current)
+            guard known != nil else { continue }
+            services.log.warn("sinkTopicRecreated", ["topic": topic, "topicId": id.description])
+            rewound.insert(topic)
+            let partitions = assigned[topic, default: []]
+            discardRecords(of: Set(partitions))
+            for partition in partitions {
+                positions[partition] = nil
+                consumer.seekToBeginning(of: TopicPartition(partition))
+            }
+        }
+        return rewound
     }
 
     /// Logs that the consumer has applied `auto.offset.reset`, or has followed a truncation.
