@@ -367,6 +367,7 @@ class S3Sink(SinkTestCase):
                                ({"partitioner_class": "TimeBasedPartitioner", "partition_duration_ms": 1000,
                                  "path_format": "YYYY/MMMM", "locale": "fr-FR"}, "always English")):
             self.assert_rejected(self.config("t", **settings), text)
+        self.assert_rejected(self.config("t", store_url="http://user:secret@host"), "must not contain credentials")
 
     def test_a_typical_configuration_of_confluents_connector_is_accepted(self):
         self.produce("typical", rows(range(3)), timestamps=[1711839599000] * 3)

@@ -47,6 +47,9 @@ enum S3Settings {
         "store.url", default: "", "The URL of a store other than Amazon S3."
     )
     .require("The value must be an http:// or https:// URL.") { $0.isEmpty || $0.isHTTPURL }
+    .require(
+        "The URL must not contain credentials. Set aws.access.key.id and aws.secret.access.key."
+    ) { !$0.contains("@") }
     static let usesPathStyle = ConfigKey.boolean(
         "s3.path.style.access.enabled", default: true,
         "Whether the bucket is in the URL's path rather than its host.")
