@@ -149,7 +149,12 @@ class S3Sink(SinkTestCase):
     def test_a_batch_of_many_objects_is_completed_by_a_slow_store_that_often_fails(self):
         def respond(request):
             time.sleep(0.1)
-            return (503, {}, b"") if is_flaky and len(self.proxy.requests) % 3 == 0 else self.forward(request)
+            fails = is_flaky and request.command == "PUT" and len(self.proxy.requests) % 3 == 0
+            return (503, {}, b"") if fails else self.forward(request)
+        # SeaweedFS can take 20 s for its first upload, which would exceed the poll interval below.
+        self.produce("first", rows(range(3)))
+        self.sink("first")
+        self.wait_for_commit("first", 3)
         self.proxy.respond = respond
         self.produce("many", [{"id": number, "kind": number} for number in range(80)])
         for name, is_flaky in ("slow", False), ("flaky", True):
