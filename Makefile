@@ -11,6 +11,8 @@ PREFIX ?= /usr/local
 IMAGE ?= martlet
 BASE_IMAGE ?= debian:bookworm-slim
 SWIFT_BUILD := Tests/Runner/swift-build $(BUILD)/build.log
+# Line tables are enough for backtraces. Omitting the other debug information and the index shortens every debug build.
+DEBUG_FLAGS := --disable-index-store -Xswiftc -use-ld=lld $(if $(DEBUG_INFO),,-Xswiftc -gline-tables-only)
 # With a static standard library, the binary starts in a millisecond and runs without a Swift installation.
 # The packages and the image are stripped, so debug information is generated only with DEBUG_INFO=1.
 RELEASE_FLAGS := -c release --static-swift-stdlib $(if $(DEBUG_INFO),,-debug-info-format none)
@@ -133,7 +135,7 @@ build: packages ## build the release binary, .build/release/martlet; DEBUG_INFO=
 
 # One debug build serves `make lint` and all test stages. It contains the Swift tests and the executables.
 debug-build: packages
-	@$(SWIFT_BUILD) --build-tests
+	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --build-tests
 
 test: deps debug-build ## run the Swift tests, the codec check and the core integration and conformance tests
 	@$(STAGES) $(CORE_STAGES)
@@ -149,11 +151,11 @@ unit: debug-build ## run the Swift tests and the codec check; FILTER=regex selec
 
 # Process tests use the debug build, which has assertions enabled.
 tested-binary: packages
-	@$(SWIFT_BUILD) --product martlet
-	@$(SWIFT_BUILD) --product ClientScenarios
+	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --product martlet
+	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --product ClientScenarios
 	@for product in SchemaScenarios SerdeScenarios StreamsScenarios WordCount OrderConfirmations OrderTotals \
 		ConnectScenarios CounterWorker; do \
-	  $(SWIFT_BUILD) --product $$product; \
+	  $(SWIFT_BUILD) $(DEBUG_FLAGS) --product $$product; \
 	done
 
 integration: tested-binary python java ## test real processes: kill -9, invalid input, the commands in the docs; TESTS=names
@@ -170,7 +172,7 @@ simulate: packages ## simulate clusters for 200 seeds; SEEDS=a-b selects a range
 	$(SIMULATE) $(if $(SEED),$(SEED) --timeline,$(or $(SEEDS),1-200))
 
 seeds: packages ## simulate the seeds that CI runs, with assertions enabled
-	@$(SWIFT_BUILD) --product simulate
+	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --product simulate
 	@$(STAGES) seeds
 
 # Two processes run the same seeds in parallel. Any difference in their output is a determinism bug. A round that the
@@ -243,8 +245,8 @@ librdkafka-suite: tested-binary python java ## run librdkafka's own test suite (
 interop: ## test with the Apache Kafka 4.x distribution in KAFKA_HOME: swaps, mixed clusters, Streams, Connect, tools; TESTS=names
 	@KAFKA_HOME='$(KAFKA_HOME)' python3 Tests/Interop/distribution.py >/dev/null
 	@$(MAKE) --no-print-directory $(if $(BINARY),,tested-binary) python
-	@$(SWIFT_BUILD) --product ClientScenarios
-	@$(SWIFT_BUILD) --product StreamsScenarios
+	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --product ClientScenarios
+	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --product StreamsScenarios
 	KAFKA_HOME='$(KAFKA_HOME)' Tests/Interop/run $(or $(BINARY),$(TESTED)) $(TESTS)
 
 # The other version is extracted from git into its own tree below .build, and is built once per commit.
