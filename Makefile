@@ -39,6 +39,7 @@ CONFIG = $(DESTDIR)$(PREFIX)/config
 TESTED := $(BUILD)/debug/martlet
 SIMULATE := $(BUILD)/release/simulate
 STAGES = python3 Tests/Runner/stages.py
+STAGE_OPTIONS = $(if $(MINUTES),--minutes $(MINUTES)) $(if $(RERUN),--rerun)
 CORE_STAGES := unit codec core
 EXTENDED_STAGES := counts seeds extended
 ACTIONLINT := $(BUILD)/actionlint/bin/actionlint
@@ -140,11 +141,11 @@ debug-build: packages
 test: deps debug-build ## run the Swift tests, the codec check and the core integration and conformance tests
 	@$(STAGES) $(CORE_STAGES)
 
-test-extended: deps debug-build ## run the tests that `make test` omits; MINUTES=n sets a time budget, RERUN=1 reruns a failed test once
-	@$(STAGES) $(EXTENDED_STAGES) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(RERUN),--rerun)
+test-extended: deps debug-build ## run the tests that `make test` omits
+	@$(STAGES) $(EXTENDED_STAGES) $(STAGE_OPTIONS)
 
-test-all: deps lint ## run lint, test and test-extended
-	@$(STAGES) $(CORE_STAGES) $(EXTENDED_STAGES)
+test-all: deps debug-build ## run test and test-extended; MINUTES=n defers some tests after n minutes, RERUN=1 reruns a failed test once
+	@$(STAGES) $(CORE_STAGES) $(EXTENDED_STAGES) $(STAGE_OPTIONS)
 
 unit: debug-build ## run the Swift tests and the codec check; FILTER=regex selects Swift tests
 	@$(STAGES) unit $(if $(FILTER),--filter '$(value FILTER)',codec)

@@ -30,13 +30,14 @@ def contains(name, test_id):
 def load_tests_in_tier(names, tier):
     loader = unittest.TestLoader()
     tests = list(flatten(loader.loadTestsFromNames(names) if names else loader.discover(".")))
+    if loader.errors:
+        sys.exit("\n".join(loader.errors))
     if tier == "all":
         return tests
     with open("extended.txt") as file:
         extended = re.sub(r"#.*", "", file.read()).split()
     unknown = [name for name in extended if not any(contains(name, test.id()) for test in tests)]
-    # A module that cannot be imported has no tests. The loader reports it as a failing core test.
-    if unknown and not names and not loader.errors:
+    if unknown and not names:
         sys.exit(f"extended.txt lists tests that do not exist: {', '.join(unknown)}")
     return [test for test in tests if any(contains(name, test.id()) for name in extended) == (tier == "extended")]
 
@@ -102,7 +103,8 @@ def main():
     if options.report:
         not_run = selected[selected.index(list(result.durations)[-1]) + 1:] if result.shouldStop else []
         with open(options.report, "w") as file:
-            json.dump({"failures": failures(result), "not_run": not_run}, file)
+            skipped = [f"{test.id()}: {reason}" for test, reason in result.skipped]
+            json.dump({"failures": failures(result), "skipped": skipped, "not_run": not_run}, file)
     return 0 if result.wasSuccessful() else 1
 
 

@@ -1,0 +1,102 @@
+"""Tests the decisions of the test runner: which jobs start, in which order, and which results fail a run."""
+
+import contextlib
+import glob
+import io
+import math
+import os
+import sys
+import tempfile
+import time
+import unittest
+
+from cluster import ROOT
+
+sys.path.append(os.path.join(ROOT, "Tests", "Runner"))
+
+import jobs
+import priorities
+import scheduler
+import stages
+
+
+def job(name="job", command="true", **attributes):
+    created = jobs.Job(name, ["sh", "-c", command])
+    vars(created).update(attributes)
+    return created
+
+
+class Priorities(unittest.TestCase):
+    def test_every_deferrable_module_and_component_path_exists(self):
+        modules = {os.path.basename(path)[:-3] for path in glob.glob(os.path.join(ROOT, "Tests", "*", "test_*.py"))}
+        self.assertEqual(priorities.DEFERRABLE - modules, set())
+        for component in priorities.COMPONENTS.values():
+            for path in component.paths:
+                self.assertTrue(os.path.exists(os.path.join(ROOT, path)), path)
+
+    def test_the_modules_of_a_changed_component_run_first(self):
+        order = priorities.in_order(priorities.DEFERRABLE, ["Sources/Schemas/Avro/Avro.md"], "commit")
+        affected = set(priorities.COMPONENTS["schemas"].deferrable)
+        self.assertEqual(set(order[:len(affected)]), affected)
+
+    def test_a_changed_test_module_runs_first(self):
+        self.assertEqual(priorities.in_order(priorities.DEFERRABLE, ["Tests/Integration/test_up.py"], "a")[0], "test_up")
+
+    def test_every_deferrable_module_runs_first_at_some_commit(self):
+        first = {priorities.in_order(priorities.DEFERRABLE, [], str(commit))[0] for commit in range(1000)}
+        self.assertEqual(first, priorities.DEFERRABLE)
+
+
+class Admission(unittest.TestCase):
+    def admits(self, candidate, running, has_spare_capacity=False, is_isolated=True):
+        return scheduler.may_start(candidate, running, has_spare_capacity, is_isolated, processors=2)
+
+    def test_more_jobs_than_processors_start_only_while_the_processors_have_spare_capacity(self):
+        self.assertTrue(self.admits(job(), [job()]))
+        self.assertFalse(self.admits(job(), [job()] * 2))
+        self.assertTrue(self.admits(job(), [job()] * 2, has_spare_capacity=True))
+        self.assertFalse(self.admits(job(), [job()] * 2 * scheduler.JOBS_PER_PROCESSOR_MAX, has_spare_capacity=True))
+
+    def test_jobs_with_the_same_ports_run_concurrently_only_in_their_own_namespaces(self):
+        running = [job(port_range="integration")]
+        self.assertTrue(self.admits(job(port_range="integration"), running))
+        self.assertFalse(self.admits(job(port_range="integration"), running, is_isolated=False))
+        self.assertTrue(self.admits(job(port_range="conformance"), running, is_isolated=False))
+
+    def test_background_jobs_do_not_delay_other_jobs(self):
+        running = [job(is_background=True)] * 2
+        self.assertTrue(self.admits(job(), running))
+        self.assertFalse(self.admits(job(is_background=True), running))
+
+
+class Results(unittest.TestCase):
+    def setUp(self):
+        self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
+        self.output = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+
+    def test_an_exhausted_time_budget_defers_only_deferrable_jobs(self):
+        required, deferrable = job("required"), job("deferrable", is_deferrable=True)
+        scheduler.run([required, deferrable], deadline=time.time() - 1)
+        self.assertEqual((required.status, deferrable.status), ("ok", "NOT RUN"))
+        stages.report([required, deferrable], 0, skips_fail=True)
+        self.assertIn("exhausted:\n  deferrable\n", self.output.getvalue())
+
+    def test_a_failed_command_fails_the_run_and_its_output_is_shown(self):
+        failing = job(command="echo the cause; exit 3")
+        scheduler.run([failing], math.inf)
+        self.assertEqual(stages.report([failing], 0, skips_fail=False), 1)
+        self.assertIn("the cause", self.output.getvalue())
+
+    def test_a_command_that_runs_no_test_fails(self):
+        empty = jobs.Job("empty", ["echo", "Ran 0 tests"], r"Ran (?P<count>\d+) tests")
+        scheduler.run([empty], math.inf)
+        self.assertEqual(empty.status, "FAILED")
+
+    def test_a_skipped_test_fails_the_run_only_in_ci(self):
+        skipping = job(status="ok", skipped=["test_a: a server is not installed"])
+        self.assertEqual(stages.report([skipping], 0, skips_fail=False), 0)
+        self.assertEqual(stages.report([skipping], 0, skips_fail=True), 1)
+
+
+if __name__ == "__main__":
+    unittest.main()
