@@ -263,7 +263,9 @@ let streams: [Target] = [
 
 let schemas: [Target] = [
     module("SchemaModel", in: "Schemas", uses: ["TextFormats"]),
-    module("Avro", in: "Schemas", uses: ["Bytes", "Compression", "TextFormats", "SchemaModel"]),
+    module(
+        "Avro", in: "Schemas",
+        uses: ["Bytes", "Model", "Compression", "TextFormats", "SchemaModel"]),
     module("JSONSchema", in: "Schemas", uses: ["Model", "Patterns", "TextFormats", "SchemaModel"]),
     module("Protobuf", in: "Schemas", uses: ["CProtobuf", "Bytes", "TextFormats", "SchemaModel"]),
     module(
@@ -400,7 +402,7 @@ let console: [Target] = [
         "ConsoleData", in: "Console",
         uses: [
             "Bytes", "Model", "TextFormats", "Wire", "WireMessages", "InternalRecords", "Records",
-            "ClusterHistory", "Platform", "ClientCore", "Client", "ClientAdmin",
+            "ClusterHistory", "Platform", "ClientCore", "Client", "ClientAdmin", "SchemaModel",
         ]),
     module(
         "WebConsole", in: "Console",
@@ -506,8 +508,7 @@ let tools: [Target] = [
     module(
         "ToolIO", in: "Tools",
         uses: [
-            "Bytes", "Model", "TextFormats", "Wire", "InternalRecords", "Platform", "Client",
-            "ClientAdmin",
+            "Bytes", "Model", "TextFormats", "Platform", "Client", "ClientAdmin",
         ]),
     module(
         "ToolKit", in: "Tools",
@@ -731,7 +732,10 @@ let unitTests: [Target] = [
         ]),
     tests(
         "WebConsoleTests", in: "Console",
-        uses: ["Model", "ClusterHistory", "ConsoleData", "WebConsole"]),
+        uses: [
+            "Bytes", "Model", "Records", "ClusterHistory", "SchemaFormats", "SchemaModel",
+            "TextFormats", "ConsoleData", "WebConsole",
+        ]),
     tests(
         "SimulationTests", in: "Simulation",
         uses: [

@@ -22,6 +22,7 @@ ACL = {"principal": "User:x", "resourceType": "TOPIC", "resourceName": "t", "ope
 # Every route that changes something, with its request and the confirmation that it requires.
 CHANGES = [
     ("topics/create", {"name": "t"}, None), ("records/produce", {"topic": "t"}, None),
+    ("records/resend", {"topic": "t", "partition": 0, "offset": 0}, None), ("schemas/register", {"subject": "t-key"}, None),
     ("cluster/elect-preferred", {}, "elect"), ("topics/configure", {"name": "t"}, "t"),
     ("topics/add-partitions", {"name": "t"}, "t"), ("topics/delete", {"name": "t"}, "t"),
     ("groups/reset", {"id": "g"}, "g"), ("groups/delete", {"id": "g"}, "g"), ("transactions/abort", {"id": "x"}, "x"),

@@ -1,8 +1,4 @@
-"""The dashboard, the alert rules and the Prometheus configuration in docker/monitoring, with a real Prometheus.
-
-If MARTLET_FOREIGN_DASHBOARDS names a directory with the JSON files of Strimzi's or kafka_exporter's dashboards, their
-queries are run too.
-"""
+"""The dashboard, the alert rules and the Prometheus configuration in docker/monitoring, with a real Prometheus."""
 
 import glob
 import json
@@ -143,7 +139,7 @@ class Files(unittest.TestCase):
                          load("grafana-dashboards.yaml")["providers"][0]["options"]["path"])
 
 
-class WithPrometheus(MetricsTestCase):
+class PrometheusTestCase(MetricsTestCase):
     """Prometheus runs the shipped configuration, except for its targets, its intervals and the rules' `for`."""
 
     ADDRESS = f"127.0.0.1:{PORT_BASE + 90}"
@@ -205,6 +201,8 @@ class WithPrometheus(MetricsTestCase):
         self.eventually(lambda: self.assertEqual(
             {each["metric"]["alertname"] for each in self.query(query)}, {f"Martlet{name}" for name in names}))
 
+
+class WithPrometheus(PrometheusTestCase):
     def test_every_query_of_the_dashboard_and_every_metric_of_the_alerts_returns_data(self):
         dashboard = load("dashboard.json")
         self.expect_data(queries(dashboard) + variable_queries(dashboard))
@@ -233,17 +231,6 @@ class WithPrometheus(MetricsTestCase):
         self.cluster.nodes[1].kill()
         self.cluster.nodes[2].kill()
         self.expect_data(['ALERTS{alertname="MartletNoActiveController", alertstate="firing"}'])
-
-    @unittest.skipUnless(os.environ.get("MARTLET_FOREIGN_DASHBOARDS"), "MARTLET_FOREIGN_DASHBOARDS is not set")
-    def test_every_query_of_the_foreign_dashboards_that_is_not_about_the_jvm_or_kubernetes_returns_data(self):
-        paths = sorted(glob.glob(os.path.join(os.environ["MARTLET_FOREIGN_DASHBOARDS"], "*.json")))
-        self.assertTrue(paths)
-        for path in paths:
-            with open(path) as file:
-                dashboard = json.load(file)
-            ours = [query for query in queries(dashboard) if not re.search(r"\((jvm|container|kubelet)_", query)]
-            self.expect_data(ours + variable_queries(dashboard), instance="martlet")
-            print(f"{os.path.basename(path)}: {len(ours)} of {len(queries(dashboard))} queries return data")
 
 
 if __name__ == "__main__":

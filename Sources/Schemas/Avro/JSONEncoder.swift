@@ -8,6 +8,8 @@ struct JSONEncoder {
     private let types: [AvroType]
     private let labelsBranches: Bool
     private var nameBytes = 0
+    /// Whether logical types appear as people write them. The result is then not Avro's JSON encoding.
+    var displaysLogicalTypes = false
 
     /// - Parameter labelsBranches: Whether a non-null value of a union is wrapped as `{"type": value}`.
     init(types: [AvroType], labelsBranches: Bool = true) {
@@ -56,6 +58,9 @@ struct JSONEncoder {
     private mutating func scalar(_ value: AvroValue, as id: AvroTypeID) throws(ValueError)
         -> JSONValue
     {
+        if displaysLogicalTypes, let shown = types[id.index].logicalType?.displayed(value) {
+            return shown
+        }
         // Java writes NaN and the infinities as strings.
         func floatingPoint(_ text: String) -> JSONValue {
             JSONNumber(text: text).map(JSONValue.number) ?? .string(text)

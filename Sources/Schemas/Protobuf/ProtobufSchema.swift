@@ -77,9 +77,17 @@ public struct ProtobufSchema: ParsedSchema {
     }
 
     public func decode(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue {
+        try decode(payload: payload, displaysDecimals: false)
+    }
+
+    /// Decodes a payload. If `displaysDecimals` is true, a `confluent.type.Decimal` appears as a number.
+    package func decode(payload: ArraySlice<UInt8>, displaysDecimals: Bool) throws(PayloadError)
+        -> JSONValue
+    {
         let (message, fields) = try decodeMessage(payload: payload)
         var printer = ProtobufJSONPrinter(
             codec: ProtobufCodec(types: types, payloadSize: payload.count))
+        printer.displaysDecimals = displaysDecimals
         return try printer.json(fields, as: message)
     }
 

@@ -230,10 +230,7 @@ extension SchemaIdentifier {
         switch self {
         case .id(let id): return "\(id)"
         case .guid(let bytes):
-            return bytes.enumerated().map { position, byte in
-                ([4, 6, 8, 10].contains(position) ? "-" : "") + (byte < 16 ? "0" : "")
-                    + String(byte, radix: 16)
-            }.joined()
+            return Self.uuidText(bytes)
         }
     }
 }

@@ -43,6 +43,15 @@ public enum AnySchema: Sendable {
         try base.decode(payload: payload)
     }
 
+    /// Decodes a payload for a person to read. Decimals appear as numbers, and dates and times in ISO 8601 format.
+    package func decodeForDisplay(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue {
+        switch self {
+        case .avro(let schema): try schema.decodeForDisplay(payload: payload)
+        case .json(let schema): try schema.decode(payload: payload)
+        case .protobuf(let schema): try schema.decode(payload: payload, displaysDecimals: true)
+        }
+    }
+
     public func encode(_ value: JSONValue) throws(PayloadError) -> [UInt8] {
         try base.encode(value)
     }

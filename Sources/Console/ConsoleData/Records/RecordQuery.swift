@@ -22,6 +22,10 @@ package struct RecordQuery: Sendable {
     package var isolation = IsolationLevel.readUncommitted
     /// The patterns that must all occur. A header is searched as `name=value`.
     package var key, header, value: BytePattern?
+    /// The conditions on the fields of the decoded key, the decoded value and the headers.
+    package var filter: FieldFilter?
+    package var keyDecoder = DataDecoder.automatic
+    package var valueDecoder = DataDecoder.automatic
     /// The maximum number of records to return.
     package var limit = 50
     /// The read ends once the returned records have this many bytes. Their decoded forms may have twice as many.
@@ -32,20 +36,30 @@ package struct RecordQuery: Sendable {
 
     package init() {}
 
-    var isSearch: Bool { key != nil || header != nil || value != nil }
+    var isSearch: Bool { key != nil || header != nil || value != nil || filter != nil }
 }
 
-/// The result of decoding a key or value with its registered schema.
+/// The result of decoding a key or value.
 package enum DecodedData: Sendable {
     /// The value as compact JSON, and the ID and type of its schema. A schema that a GUID identifies has no ID.
     case json(String, schemaID: Int32?, schemaType: String, name: String?)
-    /// The data starts with a schema ID, but could not be decoded.
+    /// The compact JSON of a number, a UUID or a record of an internal topic.
+    case withoutSchema(String)
+    /// The reason why the data could not be decoded.
     case failure(String)
+
+    /// The decoded value, or nil if decoding failed.
+    package var json: String? {
+        switch self {
+        case .json(let text, _, _, _), .withoutSchema(let text): text
+        case .failure: nil
+        }
+    }
 
     var size: Int {
         switch self {
         case .json(let text, _, _, let name): text.utf8.count + (name?.utf8.count ?? 0)
-        case .failure(let cause): cause.utf8.count
+        case .withoutSchema(let text), .failure(let text): text.utf8.count
         }
     }
 }

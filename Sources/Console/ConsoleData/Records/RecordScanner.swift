@@ -34,7 +34,8 @@ internal import WireMessages
 
     private let query: RecordQuery
     private let fetcher: PartitionFetcher
-    private let decode: SchemaDecoding?
+    /// Nil if the query decodes neither keys nor values.
+    private let decoder: RecordDecoding?
     private let deadline: Instant
     /// The selected partitions. `ends` and `page.cursor` have the same order.
     private let partitions: [Int32]
@@ -47,7 +48,10 @@ internal import WireMessages
     private var hasOmittedOlderRecords = false
 
     private init(_ query: RecordQuery, _ fetcher: PartitionFetcher, _ decode: SchemaDecoding?) {
-        (self.query, self.fetcher, self.decode) = (query, fetcher, decode)
+        let decoder = RecordDecoding(topic: fetcher.topic.name, query: query, schemas: decode)
+        (self.query, self.fetcher, self.decoder) = (
+            query, fetcher, decoder.isNeeded ? decoder : nil
+        )
         deadline = SystemClock.monotonic() + query.timeLimit
         partitions =
             query.partition.map { [$0] } ?? fetcher.topic.partitions.indices.map(Int32.init)
@@ -94,14 +98,14 @@ internal import WireMessages
 
     /// Decodes the returned records. A value of a few bytes can decode to megabytes, so the total is limited.
     private func decodePage() async {
-        guard decode != nil else { return }
+        guard decoder != nil else { return }
         let deadline = SystemClock.monotonic() + Self.decodingTime
         var decodedBytes = 0
         for index in page.records.indices {
             guard decodedBytes < 2 * query.returnedBytesMax, SystemClock.monotonic() < deadline
             else {
                 return warn(
-                    "Some records were not decoded with their schemas, because that reached a size "
+                    "Some records were not decoded, because that reached a size "
                         + "or time limit. Request fewer records.")
             }
             page.records[index] = await decoding(page.records[index], key: true, value: true)
@@ -216,7 +220,9 @@ internal import WireMessages
                 let isEnough =
                     !keepsNewest && page.records.count + found.records.count >= query.limit
                 // Reading the clock costs more than scanning a record, unless the search decodes the record.
-                let readsClock = page.scannedCount % 64 == 0 || (decode != nil && query.isSearch)
+                let readsClock =
+                    page.scannedCount % 64 == 0 || (decoder != nil && query.isSearch)
+                    || query.filter != nil
                 if isEnough || !(readsClock ? hasBudget : hasByteBudget) { return false }
             }
         } catch {
@@ -258,22 +264,22 @@ internal import WireMessages
             }
             guard texts.contains(where: pattern.occurs) else { return nil }
         }
-        if decode != nil, query.key != nil || query.value != nil {
-            found = await decoding(found, key: query.key != nil, value: query.value != nil)
+        let readsKey = query.key != nil || query.filter?.reads(.key) == true
+        let readsValue = query.value != nil || query.filter?.reads(.value) == true
+        if decoder != nil, readsKey || readsValue {
+            found = await decoding(found, key: readsKey, value: readsValue)
             page.scannedBytes += found.decodedSize
         }
         func matches(_ pattern: BytePattern?, _ data: SharedBytes?, _ decoded: DecodedData?) -> Bool
         {
             guard let pattern else { return true }
-            if case .json(let text, _, _, _) = decoded {
-                return pattern.occurs(in: Array(text.utf8))
-            }
+            if let text = decoded?.json { return pattern.occurs(in: Array(text.utf8)) }
             return data.map { pattern.occurs(in: $0.array) } ?? false
         }
         let isMatch =
             matches(query.key, record.key, found.decodedKey)
             && matches(query.value, record.value, found.decodedValue)
-        guard isMatch else { return nil }
+        guard isMatch, passesFilter(found) else { return nil }
         // The copy keeps a small match from retaining a large decompressed batch.
         found.record = Record(
             offset: record.offset, timestamp: record.timestamp, key: record.key?.detached(),
@@ -281,15 +287,24 @@ internal import WireMessages
         return found
     }
 
+    private func passesFilter(_ found: FoundRecord) -> Bool {
+        guard let filter = query.filter else { return true }
+        if let isMatch = filter.matches(found) { return isMatch }
+        let place = "offset \(found.record.offset.rawValue) of partition \(found.partition)"
+        warn(
+            "The record at \(place) was skipped: a field filter reads at most 1 MiB of a key or value."
+        )
+        return false
+    }
+
     private func decoding(_ found: FoundRecord, key: Bool, value: Bool) async -> FoundRecord {
-        guard let decode else { return found }
+        guard let decoder else { return found }
         var result = found
-        let record = found.record
-        if key, result.decodedKey == nil, let data = record.key {
-            result.decodedKey = await decode(data, true, record.headers)
+        if key, result.decodedKey == nil {
+            result.decodedKey = await decoder.decode(found.record, isKey: true)
         }
-        if value, result.decodedValue == nil, let data = record.value {
-            result.decodedValue = await decode(data, false, record.headers)
+        if value, result.decodedValue == nil {
+            result.decodedValue = await decoder.decode(found.record, isKey: false)
         }
         return result
     }

@@ -49,6 +49,8 @@ package struct GroupSample: Sendable {
     var rebalances: [GroupHistory.Rebalance] = []
     /// The total lag in records, or nil if it is unknown.
     package var lag: Int64?
+    /// False if `lag` is unknown, or omits a partition whose end offset is unknown.
+    var isLagComplete = false
     /// The age of the oldest unconsumed record that was looked up, or nil if it is unknown.
     package var lagSeconds: Double?
 

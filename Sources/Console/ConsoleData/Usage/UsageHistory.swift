@@ -10,6 +10,13 @@ package struct UsageHistory: Sendable {
         package let cluster: Throughput
         package let topics: [Identifier: Throughput]
         package let groups: [Identifier: (lag: Int64, seconds: Double?)]
+        /// The groups whose lag is known. Consecutive points usually share the storage of this set.
+        var measuredGroups: Set<Identifier> = []
+
+        /// Returns the lag of a group, or nil if the sample could not measure it.
+        package func lag(of group: Identifier) -> (lag: Int64, seconds: Double?)? {
+            measuredGroups.contains(group) ? groups[group] ?? (0, 0) : nil
+        }
     }
 
     package static let span = Duration.hours(1)
@@ -34,11 +41,15 @@ package struct UsageHistory: Sendable {
                 topics: sample.throughput.filter { $0.value.recordsPerSecond > 0 },
                 groups: sample.groups.compactMapValues { group in
                     group.lag.flatMap { $0 > 0 ? ($0, group.lagSeconds) : nil }
-                }))
+                }, measuredGroups: Set(sample.groups.filter(\.value.isLagComplete).keys)))
     }
 
     mutating func append(_ point: Point) {
         points.removeAll { point.time - $0.time > Self.span }
+        var point = point
+        if let shared = points.last?.measuredGroups, shared == point.measuredGroups {
+            point.measuredGroups = shared
+        }
         points.append(point)
         while points.count > 4, points.count > Self.pointsMax || valueCount > Self.valuesMax {
             let half = points.count / 2
@@ -47,5 +58,14 @@ package struct UsageHistory: Sendable {
         }
     }
 
-    private var valueCount: Int { points.reduce(0) { $0 + $1.topics.count + $1.groups.count } }
+    /// The number of values in all points. A set that consecutive points share counts once.
+    private var valueCount: Int {
+        var (count, previous) = (0, Set<Identifier>())
+        for point in points {
+            count += point.topics.count + point.groups.count
+            if point.measuredGroups != previous { count += point.measuredGroups.count }
+            previous = point.measuredGroups
+        }
+        return count
+    }
 }

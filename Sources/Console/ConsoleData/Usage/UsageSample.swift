@@ -101,6 +101,11 @@ package struct UsageSample: Sendable {
             guard var group = groups[ids[index]] else { continue }
             let lag = GroupLag(group.committed, starts: starts, ends: ends)
             group.lag = group.lag ?? lag.total
+            group.isLagComplete =
+                group.lag != nil
+                && group.committed.allSatisfy {
+                    ends[$0.partition] != nil || topology[$0.partition.topic] == nil
+                }
             let hasTurn = await ages.fetchCount < lastFetch && SystemClock.monotonic() < deadline
             if hasTurn { nextLookUp = index + 1 }
             if group.lag == 0 {

@@ -7,9 +7,9 @@ internal import TextFormats
 /// read, each in a field of its own, because the logger truncates long fields.
 extension Parameters {
     /// The parameters that contain secrets or record data.
-    private static let unlogged: Set = ["password", "key", "value", "headers", "confirm"]
+    private static let unlogged: Set = ["password", "key", "value", "headers", "confirm", "schema"]
     /// The parameters that name a resource, in order of precedence.
-    private static let targets = ["name", "id", "topic", "principal"]
+    private static let targets = ["name", "id", "topic", "principal", "subject"]
     private static let nestedScalarsMax = 100
 
     /// Returns the name of the resource that the request is about.

@@ -111,11 +111,8 @@ extension Call {
     private func lagHistory(of id: Identifier) async -> JSONValue {
         let points = await view.sampler.usage().history.points
         return object([
-            "times": points.map(\.time), "lag": points.map { $0.groups[id]?.lag ?? 0 },
-            "lagSeconds": points.map { point -> Double? in
-                guard let lagging = point.groups[id] else { return 0 }
-                return lagging.seconds
-            },
+            "times": points.map(\.time), "lag": points.map { $0.lag(of: id)?.lag },
+            "lagSeconds": points.map { $0.lag(of: id)?.seconds },
         ])
     }
 

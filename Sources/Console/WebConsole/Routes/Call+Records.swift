@@ -76,12 +76,33 @@ extension Call {
         (query.key, query.header, query.value) = try (
             pattern("key"), pattern("header"), pattern("value")
         )
+        query.filter = try filter()
+        (query.keyDecoder, query.valueDecoder) = try (
+            decoder("keyDecoder"), decoder("valueDecoder")
+        )
         let topic = try await topic(named: try parameters.name("topic")).topic
         query.partition = try parameters.optionalIndex("partition")
         if let number = query.partition, number >= topic.partitions.count {
             throw APIError(.notFound, "The topic \(topic.name) has no partition \(number).")
         }
         return (query, topic)
+    }
+
+    private func filter() throws -> FieldFilter? {
+        guard let text = try parameters.optionalText("filter", bytesMax: Self.patternBytesMax)
+        else { return nil }
+        do {
+            return try FieldFilter(parsing: text)
+        } catch {
+            throw APIError(.invalidRequest, error.message)
+        }
+    }
+
+    private func decoder(_ name: String) throws -> DataDecoder {
+        try parameters.choice(
+            name,
+            ["auto": .automatic, "raw": .raw, "integer": .integer, "float": .float, "uuid": .uuid],
+            default: DataDecoder.automatic)
     }
 
     private func start() throws -> RecordQuery.Start {
@@ -118,12 +139,46 @@ extension Call {
                 try header.text("name"),
                 value: try header.optionalText("value").map(SharedBytes.init(utf8:)))
         }
+        return try await send(record)
+    }
+
+    /// Writes a copy of a stored record. The copy has the same bytes in its key, value and headers, and a new timestamp.
+    func resend() async throws -> JSONValue {
+        let source = try await topic(named: try parameters.name("topic")).topic
+        let partition = try parameters.index("partition")
+        let offset = try parameters.integer("offset", in: 0...Int64.max)
+        let target = try await topic(named: try parameters.optionalName("toTopic") ?? source.name)
+            .topic
+        var query = RecordQuery()
+        (query.partition, query.start, query.limit) = (partition, .offset(offset), 1)
+        (query.keyDecoder, query.valueDecoder) = (.raw, .raw)
+        guard partition < source.partitions.count else {
+            throw APIError(.notFound, "The topic \(source.name) has no partition \(partition).")
+        }
+        let page = try await RecordScanner.read(query, of: source, using: view.reader, decode: nil)
+        guard let record = page.records.first?.record, record.offset.rawValue == offset else {
+            if let warning = page.warnings.first { throw APIError(.unavailable, warning) }
+            throw APIError(
+                .notFound,
+                "Partition \(partition) has no record at offset \(offset). Retention or compaction may have removed it."
+            )
+        }
+        // Within its topic, the copy stays in the partition of the original, whichever partitioner the producer used.
+        let samePartition = target.name == source.name ? partition : nil
+        return try await send(
+            ProducerRecord(
+                topic: target.name,
+                partition: try parameters.optionalIndex("toPartition") ?? samePartition,
+                key: record.key, value: record.value, headers: record.headers))
+    }
+
+    private func send(_ record: ProducerRecord) async throws -> JSONValue {
         var settings = ProducerConfiguration()
         (settings.linger, settings.blockMax, settings.deliveryTimeout) = (
             .zero, .seconds(10), .seconds(15)
         )
         let producer = Producer(view.configuration, producer: settings, runtime: view.runtime)
-        let result = await Result { [record] () async throws(ClientError) in
+        let result = await Result { () async throws(ClientError) in
             try await producer.send(record)
         }
         await producer.close()

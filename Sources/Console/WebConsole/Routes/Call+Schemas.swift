@@ -21,10 +21,29 @@ extension Call {
 
     private static func shows(_ subject: String, _ topology: Topology) -> Bool {
         topology.allowsOnCluster(.describe)
-            || ["-key", "-value"].contains {
-                subject.hasSuffix($0)
-                    && topology[Identifier(String(subject.dropLast($0.count)))] != nil
-            }
+            || topicName(of: subject).flatMap { topology[$0] } != nil
+    }
+
+    /// Returns the topic of the subject `TOPIC-key` or `TOPIC-value`, and nil for any other subject.
+    static func topicName(of subject: String) -> Identifier? {
+        ["-key", "-value"].first { subject.hasSuffix($0) }.map {
+            Identifier(String(subject.dropLast($0.count)))
+        }
+    }
+
+    /// Returns the parameter `subject`, if the user may see that subject.
+    func visibleSubject(in parameters: Parameters) async throws -> String {
+        let subject = try parameters.text("subject")
+        // A URL cannot contain these names as a path segment.
+        guard !["", ".", ".."].contains(subject) else {
+            throw parameters.invalid("subject", "a subject's name")
+        }
+        guard Self.shows(subject, try await view.topology.value()) else {
+            throw APIError(
+                .forbidden,
+                "This requires the Describe permission on the subject's topic or the cluster.")
+        }
+        return subject
     }
 
     func schemas() async throws -> JSONValue {
@@ -51,16 +70,7 @@ extension Call {
     }
 
     func schema() async throws -> JSONValue {
-        let (registry, subject) = (try registry(), try parameters.text("subject"))
-        // A URL cannot contain these names as a path segment.
-        guard !["", ".", ".."].contains(subject) else {
-            throw parameters.invalid("subject", "a subject's name")
-        }
-        guard Self.shows(subject, try await view.topology.value()) else {
-            throw APIError(
-                .forbidden,
-                "This requires the Describe permission on the subject's topic or the cluster.")
-        }
+        let (registry, subject) = (try registry(), try await visibleSubject(in: parameters))
         func version(_ number: Int32) async throws -> RegisteredSchema {
             try await registry.call { client throws(RegistryClientError) in
                 try client.version(number, of: subject)

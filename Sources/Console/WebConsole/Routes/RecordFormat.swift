@@ -54,9 +54,11 @@ enum RecordFormat {
         let text = data[0..<count].utf8
         var json = count == data.count ? text.flatMap(indentedContainer) : nil
         var (schema, schemaError) = (JSONValue?.none, String?.none)
-        switch decoded {
-        case .json(let value, let id, let type, let name):
+        if case .json(_, let id, let type, let name) = decoded {
             schema = object(["id": id, "type": type, "name": name])
+        }
+        switch decoded {
+        case .json(let value, _, _, _), .withoutSchema(let value):
             if value.utf8.count <= 4 * shownBytesMax {
                 json = indentedContainer(value) ?? value
             } else {
@@ -118,7 +120,7 @@ enum RecordFormat {
 
     private static func exported(_ data: SharedBytes?, _ decoded: DecodedData?) -> JSONValue {
         guard let data else { return .null }
-        if case .json(let text, _, _, _) = decoded { return .string(text) }
+        if let text = decoded?.json { return .string(text) }
         return data.utf8?.json ?? object(["base64": data.base64])
     }
 

@@ -92,6 +92,9 @@ struct Route: Sendable {
         get("connector-plugin") { try await $0.connectorPlugin() }
         get("schemas") { try await $0.schemas() }
         get("schema") { try await $0.schema() }
+        router.add(
+            "POST", "/api/schemas/check",
+            Route(effect: .read) { .init(json: try await $0.checkSchema()) })
     }
 
     private static func addWrites(to router: inout HTTPRouter<Route>) {
@@ -113,6 +116,12 @@ struct Route: Sendable {
         router.add(
             "POST", "/api/records/produce",
             Route(effect: .write) { .init(json: try await $0.produce()) })
+        router.add(
+            "POST", "/api/records/resend",
+            Route(effect: .write) { .init(json: try await $0.resend()) })
+        router.add(
+            "POST", "/api/schemas/register",
+            Route(effect: .write) { .init(json: try await $0.registerSchema()) })
         post("topics/create", .write) { try await $0.createTopic() }
         post("topics/configure", .confirming("name")) { try await $0.configureTopic() }
         post("topics/add-partitions", .confirming("name")) { try await $0.addPartitions() }

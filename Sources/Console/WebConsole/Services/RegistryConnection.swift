@@ -49,6 +49,7 @@ final class RegistryConnection: Sendable {
         switch String(code).prefix(3) {
         case "401", "403": return .forbidden
         case "404": return .notFound
+        case "409": return .conflict
         case "400", "422": return .invalidRequest
         default: return .unavailable
         }
@@ -112,7 +113,7 @@ final class RegistryConnection: Sendable {
             ).get()
             var id: Int32?
             if case .id(let number) = identifier { id = number }
-            let text = try schema.decode(payload: payload).text()
+            let text = try schema.decodeForDisplay(payload: payload).text()
             guard text.utf8.count <= Self.decodedBytesMax else {
                 return .failure("The decoded value is too large. The limit is 4 MiB.")
             }

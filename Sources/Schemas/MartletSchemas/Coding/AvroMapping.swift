@@ -1,4 +1,5 @@
 internal import Avro
+internal import SchemaModel
 
 /// The conversion between a `Datum` and a value of an Avro schema.
 struct AvroMapping {

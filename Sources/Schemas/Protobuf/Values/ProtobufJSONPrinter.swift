@@ -5,12 +5,19 @@ internal import TextFormats
 /// Converts a message to proto3's JSON mapping. Unset fields without presence are printed with their default values.
 struct ProtobufJSONPrinter {
     var codec: ProtobufCodec
+    /// Whether Confluent's decimals appear as numbers. The result is then not proto3's JSON mapping.
+    var displaysDecimals = false
     private var types: ProtobufTypes { codec.types }
 
     mutating func json(
         _ fields: ProtobufValue.Fields, as message: ProtobufMessage, depth: Int = 0
     ) throws(PayloadError) -> JSONValue {
         try WorkBudget.checkDepth(depth)
+        if displaysDecimals, message.fullName == "confluent.type.Decimal",
+            let number = Self.decimal(fields)
+        {
+            return .number(number)
+        }
         if let type = WellKnownType(message) {
             return try json(fields, as: type, message, depth: depth)
         }
@@ -25,6 +32,14 @@ struct ProtobufJSONPrinter {
                     value: try json(fields[field.number], of: field, depth: depth)))
         }
         return .object(members)
+    }
+
+    /// Returns nil if the fields are not a decimal that `DecimalText` can format.
+    private static func decimal(_ fields: ProtobufValue.Fields) -> JSONNumber? {
+        guard case .bytes(let bytes) = fields[1] ?? .bytes([]),
+            case .int(let scale) = fields[3] ?? .int(0)
+        else { return nil }
+        return DecimalText.text(unscaled: bytes, scale: Int(scale)).flatMap(JSONNumber.init(text:))
     }
 
     private mutating func json(

@@ -15,10 +15,19 @@ export const REPLICA_STYLES = {
   offline: { label: 'No leader', fill: 'bad-fill', ink: 'on-fill', mark: drawBar },
 };
 
+const labelFont = () => `12px ${token('sans')}`;
+const ruler = document.createElement('canvas').getContext('2d');
+
+/** Returns the width that a topic name needs if it is not shortened. */
+export function labelWidth(text) {
+  ruler.font = labelFont();
+  return ruler.measureText(text).width;
+}
+
 /** Draws a layout of map-layout.js. `stateOf(partition)` returns a key of `REPLICA_STYLES`, or `absent`. */
 export function drawMap(canvas, layout, stateOf) {
   const context = prepare(canvas, layout.width, layout.height);
-  context.font = `12px ${token('sans')}`;
+  context.font = labelFont();
   for (const label of layout.labels) drawLabel(context, label, layout.size);
   context.font = `600 9.5px ${token('sans')}`;
   context.textAlign = 'center';
@@ -48,7 +57,7 @@ function prepare(canvas, width, height) {
 function drawLabel(context, { text, y, width }, height) {
   let shown = text;
   // Related topics often share a prefix, so a long name loses its middle.
-  for (let length = 10; length > 1 && context.measureText(shown).width > width; length -= 1) {
+  for (let length = Math.floor(text.length / 2); length > 1 && context.measureText(shown).width > width; length -= 1) {
     if (text.length > 2 * length) shown = `${text.slice(0, length)}…${text.slice(-length)}`;
   }
   context.fillStyle = token('surface-muted');

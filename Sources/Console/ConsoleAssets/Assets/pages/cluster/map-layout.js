@@ -1,6 +1,9 @@
 // Positions one tile per replica inside each broker's card. All lengths are CSS pixels.
 
-const LABEL_WIDTH = 98;
+import { labelWidth } from './map-drawing.js';
+
+/** The column of topic names is as wide as its longest name, but takes no more than `share` of a card that is wide. */
+const LABEL = { widthMin: 98, share: 0.5, gap: 8 };
 const LABELLED = { size: 17, pitch: 20, topicGap: 4, rowsMax: 18 };
 const DENSE = { pitchMin: 3, pitchMax: 16, height: 280 };
 
@@ -11,19 +14,27 @@ const DENSE = { pitchMin: 3, pitchMax: 16, height: 280 };
  * cluster, each card holds only the broker's own replicas, and the tiles shrink to fit.
  */
 export function layOut(topics, brokers, width) {
-  const columns = Math.max(1, Math.floor((width - LABEL_WIDTH + LABELLED.pitch - LABELLED.size) / LABELLED.pitch));
-  const rows = topics.reduce((total, topic) => total + Math.ceil(topic.partitions.length / columns), 0);
-  if (rows > LABELLED.rowsMax) return denseLayouts(topics, brokers, width);
-  const layout = labelledLayout(topics, columns, width);
-  return new Map(brokers.map(({ id }) => [id, layout]));
+  if (topics.length > LABELLED.rowsMax) return denseLayouts(topics, brokers, width);
+  const longest = Math.max(0, ...topics.map(({ name }) => Math.ceil(labelWidth(name)) + LABEL.gap));
+  const preferred = Math.max(LABEL.widthMin, Math.min(longest, Math.floor(width * LABEL.share)));
+  // Shortened names are better than no names, so the narrowest column is tried before the dense layout.
+  for (const left of [preferred, LABEL.widthMin]) {
+    const columns = Math.max(1, Math.floor((width - left + LABELLED.pitch - LABELLED.size) / LABELLED.pitch));
+    const rows = topics.reduce((total, topic) => total + Math.ceil(topic.partitions.length / columns), 0);
+    if (rows <= LABELLED.rowsMax) {
+      const layout = labelledLayout(topics, { columns, left, width });
+      return new Map(brokers.map(({ id }) => [id, layout]));
+    }
+  }
+  return denseLayouts(topics, brokers, width);
 }
 
-function labelledLayout(topics, columns, width) {
+function labelledLayout(topics, { columns, left, width }) {
   const { size, pitch, topicGap } = LABELLED;
   const layout = { width, size, tiles: [], labels: [], height: 0 };
   for (const { name, partitions } of topics) {
-    layout.labels.push({ text: name, y: layout.height, width: LABEL_WIDTH - 8 });
-    layout.tiles.push(...grid(partitions, { columns, pitch, left: LABEL_WIDTH, top: layout.height }));
+    layout.labels.push({ text: name, y: layout.height, width: left - LABEL.gap });
+    layout.tiles.push(...grid(partitions, { columns, pitch, left, top: layout.height }));
     layout.height += Math.ceil(partitions.length / columns) * pitch + topicGap;
   }
   return layout;

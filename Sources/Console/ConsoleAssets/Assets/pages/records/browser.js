@@ -16,7 +16,10 @@ import { recordTable } from './table.js';
 const STARTS = [['newest', 'Newest'], ['earliest', 'Earliest'], ['offset', 'Offset'], ['time', 'Time']];
 const ISOLATION_LEVELS = [['', 'All records'], ['read_committed', 'Committed only']];
 const LIMITS = [50, 200, 500];
-const PARAMETERS = ['partition', 'offset', 'time', 'key', 'header', 'value', 'isolation'];
+const DECODERS = [['', 'Automatic'], ['raw', 'Text or bytes'], ['integer', 'Integer'], ['float', 'Float'], ['uuid', 'UUID']];
+const PARAMETERS = [
+  'partition', 'offset', 'time', 'key', 'header', 'value', 'filter', 'isolation', 'keyDecoder', 'valueDecoder',
+];
 
 let generation = 0;
 
@@ -78,8 +81,12 @@ function queryForm(topic, query) {
     selectField('Partition', 'partition', partitions, { value: query.partition, onchange }),
     selectField('Transactions', 'isolation', ISOLATION_LEVELS, { value: query.isolation, onchange }),
     selectField('Show', 'limit', LIMITS, { value: String(query.limit), onchange }),
-    term('Key', 'key', 'contains…'), term('Header', 'header', 'name=value'), term('Value', 'value', 'contains…'),
-    h('button.button', icon('search'), 'Search'));
+    selectField('Key decoder', 'keyDecoder', DECODERS, { value: query.keyDecoder, onchange }),
+    selectField('Value decoder', 'valueDecoder', DECODERS, { value: query.valueDecoder, onchange }),
+    h('div.record-search',
+      term('Key', 'key', 'contains…'), term('Header', 'header', 'name=value'), term('Value', 'value', 'contains…'),
+      term('Fields', 'filter', 'value.total > 100 and key = ann'),
+      h('button.button', icon('search'), 'Search')));
 }
 
 function statusBar(reader) {

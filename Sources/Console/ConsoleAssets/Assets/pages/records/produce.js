@@ -1,8 +1,9 @@
-// The dialog that produces one record.
+// The dialogs that produce a new record or a copy of a stored record.
 
 import { post, session } from '../../core/api.js';
+import { h } from '../../core/dom.js';
 import { openForm } from '../../ui/dialog.js';
-import { fieldRow, optionalNumber, parsePairs, selectField, textArea, textField } from '../../ui/fields.js';
+import { fieldRow, numberField, optionalNumber, parsePairs, selectField, textArea, textField } from '../../ui/fields.js';
 import { reloadRecords } from './browser.js';
 
 export function openProduce({ name, partitions }) {
@@ -33,6 +34,26 @@ export function openProduce({ name, partitions }) {
       });
       reloadRecords();
       return `The record was written to partition ${written.partition} at offset ${written.offset}.`;
+    },
+  });
+}
+
+export function openResend(topic, { partition, offset }) {
+  openForm({
+    title: 'Send the record again',
+    action: 'Send',
+    fields: ({ toTopic = topic }) => [
+      h('p', `The copy has the key, value and headers of offset ${offset} in partition ${partition}, and a new timestamp.`),
+      fieldRow(
+        textField('Topic', 'toTopic', { value: topic, required: true }),
+        numberField('Partition', 'toPartition', { placeholder: toTopic === topic ? partition : 'Automatic' })),
+    ],
+    submit: async ({ toTopic, toPartition }) => {
+      const written = await post('records/resend', {
+        topic, partition, offset, toTopic, toPartition: optionalNumber(toPartition),
+      });
+      reloadRecords();
+      return `The record was written to partition ${written.partition} of ${toTopic} at offset ${written.offset}.`;
     },
   });
 }

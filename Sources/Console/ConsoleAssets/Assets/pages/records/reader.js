@@ -11,7 +11,7 @@ const REQUESTS_PER_SEARCH = 30;
 const FOLLOW_INTERVAL_MS = 500;
 const RETRY_INTERVAL_MS = 2000;
 
-export const isSearch = (query) => Boolean(query.key || query.header || query.value);
+export const isSearch = (query) => Boolean(query.key || query.header || query.value || query.filter);
 
 const sleep = (milliseconds) => new Promise((resolve) => { setTimeout(resolve, milliseconds); });
 

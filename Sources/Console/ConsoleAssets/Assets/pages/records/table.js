@@ -5,12 +5,15 @@ import { bytes, count, timestamp } from '../../core/format.js';
 import { href } from '../../core/router.js';
 import { codeBlock, hex, hexDump, highlightJSON } from '../../ui/code.js';
 import { icon } from '../../ui/icons.js';
-import { copyButton, properties, segmented } from '../../ui/layout.js';
+import { button, copyButton, properties, segmented, writes } from '../../ui/layout.js';
 import { notice, tag } from '../../ui/status.js';
 import { schemaType } from '../schemas/formats.js';
+import { openResend } from './produce.js';
 import { position } from './reader.js';
 
 const PREVIEW_LENGTH = 130;
+/** Bytes such as those of a small integer are valid UTF-8, but a browser shows their control characters as boxes. */
+const CONTROL_CHARACTER = /[^\P{Cc}\t\n\r]/u;
 const HEADINGS = ['Time', 'Partition', 'Offset', 'Key', 'Value'];
 
 export function recordTable(topic, records) {
@@ -42,6 +45,8 @@ function rawBytes({ text, base64 }) {
   return Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
 }
 
+const isPrintable = ({ text }) => typeof text === 'string' && !CONTROL_CHARACTER.test(text.slice(0, PREVIEW_LENGTH));
+
 /** One line that shows the start of a key, value or header. */
 function preview(data) {
   if (!data) return h('span.muted', 'null');
@@ -49,8 +54,8 @@ function preview(data) {
   if (data.json) {
     return highlightJSON(data.json.slice(0, 4 * PREVIEW_LENGTH).replace(/\n\s*/g, ' ').slice(0, PREVIEW_LENGTH));
   }
-  if (typeof data.text === 'string') return data.text.slice(0, PREVIEW_LENGTH);
-  return [tag('Binary'), ' ', hex(rawBytes({ base64: data.base64.slice(0, 64) }))];
+  if (isPrintable(data)) return data.text.slice(0, PREVIEW_LENGTH);
+  return [tag('Binary'), ' ', hex(rawBytes({ text: data.text?.slice(0, 48), base64: data.base64?.slice(0, 64) }))];
 }
 
 function details(topic, record) {
@@ -63,8 +68,10 @@ function details(topic, record) {
       h('section',
         h('header', h('h3', 'Headers'), h('span.muted', count(headers.length))),
         properties(headers.map(({ name, value }) => (
-          [h('span.name', name), h('span.mono', value?.text ?? preview(value))])))),
-      h('a.record-link', { href: link }, icon('link'), 'Link to this record')));
+          [h('span.name', name), h('span.mono', value && isPrintable(value) ? value.text : preview(value))])))),
+      h('div.record-actions',
+        button('Send again', () => openResend(topic, record), writes({ symbol: 'play' })),
+        h('a.record-link', { href: link }, icon('link'), 'Link to this record'))));
 }
 
 const schemaTag = ({ type, name, id }) => tag([schemaType(type), name, id && `ID ${id}`].filter(Boolean).join(' · '));
@@ -73,7 +80,7 @@ function dataView(label, data) {
   if (!data) return h('section', h('header', h('h3', label), h('span.muted', 'null')));
   const isText = typeof data.text === 'string';
   const formats = { ...(data.json && { json: 'JSON' }), ...(isText && { text: 'Text' }), hex: 'Hex' };
-  data.format ??= Object.keys(formats)[0];
+  data.format ??= data.json || isPrintable(data) ? Object.keys(formats)[0] : 'hex';
   const text = data.format === 'hex' ? hexDump(rawBytes(data)) : data[data.format];
   return h('section',
     h('header',

@@ -7,9 +7,10 @@ import { href, param, setParams } from '../../core/router.js';
 import { retain } from '../../core/view.js';
 import { codeBlock, highlightJSON } from '../../ui/code.js';
 import { select } from '../../ui/fields.js';
-import { card, copyButton, pageHeader, properties, segmented } from '../../ui/layout.js';
+import { button, card, copyButton, pageHeader, properties, segmented } from '../../ui/layout.js';
 import { tag, whenLoaded } from '../../ui/status.js';
 import { schemaType } from './formats.js';
+import { openRegister } from './register.js';
 
 const LINE_CLASSES = { '+': 'added', '-': 'removed' };
 
@@ -26,6 +27,7 @@ export default function subjectPage(subject) {
       badges: schema && [
         tag(schemaType(schema.type)), schema.compatibility && tag(`Compatibility: ${words(schema.compatibility)}`),
       ],
+      actions: schema && button('New version', () => openRegister(schema), { symbol: 'plus', kind: 'primary' }),
     }),
     schema ? h('div.schema-layout', versionList(schema), h('div.stack', versionCard(schema), references(schema)))
       : whenLoaded(resource),

@@ -2,4 +2,6 @@
 
 const NAMES = { AVRO: 'Avro', PROTOBUF: 'Protobuf', JSON: 'JSON Schema' };
 
+export const SCHEMA_TYPES = Object.entries(NAMES);
+
 export const schemaType = (type) => NAMES[type] ?? type;

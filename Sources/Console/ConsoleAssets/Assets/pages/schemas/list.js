@@ -5,9 +5,10 @@ import { h } from '../../core/dom.js';
 import { UNKNOWN, words } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
 import { href } from '../../core/router.js';
-import { card, pageHeader, topicLink } from '../../ui/layout.js';
+import { button, card, pageHeader, topicLink, writes } from '../../ui/layout.js';
 import { emptyState, tag, whenLoaded } from '../../ui/status.js';
 import { table } from '../../ui/table.js';
+import { openRegister } from './register.js';
 
 export default function schemasPage() {
   const resource = session.features.schemas && poll('schemas', {}, 5);
@@ -16,6 +17,7 @@ export default function schemasPage() {
     pageHeader({
       title: 'Schemas',
       description: compatibility && `The default compatibility level is ${words(compatibility).toLowerCase()}.`,
+      actions: resource && button('Register a schema', () => openRegister(), writes({ symbol: 'plus', kind: 'primary' })),
     }),
     card({}, resource ? whenLoaded(resource, subjectTable)
       : emptyState('schema', 'No schema registry is configured',

@@ -1,5 +1,4 @@
 package import Bytes
-internal import InternalRecords
 internal import Model
 internal import TextFormats
 internal import Wire

@@ -1,15 +1,15 @@
-/// The conversion between the bytes of an Avro decimal and text such as `-12.30`, for up to 38 digits.
-enum DecimalText {
+/// The conversion between the bytes of a decimal and text such as `-12.30`, for up to 38 digits.
+package enum DecimalText {
     private static let digitsMax = 38
     /// The maximum size of a fixed type to which a number is padded.
     private static let sizeMax = 1_024
 
-    /// Returns nil if the number does not fit in 128 bits, or the scale is larger than 38.
-    static func text(unscaled bytes: [UInt8], scale: Int) -> String? {
+    /// Returns nil if the number does not fit in 128 bits, or the scale is not between 0 and 38.
+    package static func text(unscaled bytes: [UInt8], scale: Int) -> String? {
         let sign: UInt8 = (bytes.first ?? 0) >= 0x80 ? 0xff : 0
         let low = bytes.suffix(16)
         let unscaled = low.reduce(Int128(sign == 0 ? 0 : -1)) { $0 << 8 | Int128($1) }
-        guard scale <= digitsMax, bytes.dropLast(16).allSatisfy({ $0 == sign }),
+        guard (0...digitsMax).contains(scale), bytes.dropLast(16).allSatisfy({ $0 == sign }),
             (unscaled < 0) == (sign != 0)
         else {
             return nil
@@ -23,7 +23,8 @@ enum DecimalText {
     /// Returns nil if `text` is not a plain decimal number, or has more digits than the type allows.
     ///
     /// - Parameter size: The size of a fixed type, or nil for the shortest encoding.
-    static func unscaled(_ text: String, precision: Int, scale: Int, size: Int?) -> [UInt8]? {
+    package static func unscaled(_ text: String, precision: Int, scale: Int, size: Int?) -> [UInt8]?
+    {
         let parts = text.split(separator: ".", maxSplits: 1, omittingEmptySubsequences: false)
         let fraction = parts.count == 2 ? parts[1] : ""
         guard scale <= digitsMax, size ?? 0 <= sizeMax, fraction.count <= scale,

@@ -1,0 +1,40 @@
+internal import Bytes
+internal import Records
+internal import TextFormats
+
+extension FieldFilter {
+    /// The limit on the text of a key or value whose fields are compared. Parsing needs many times as much memory.
+    static let documentBytesMax = 1 << 20
+
+    /// Returns whether all conditions hold for a record, or nil if its key or value is too large to compare.
+    func matches(_ found: FoundRecord) -> Bool? {
+        if reads(.headers) {
+            let members = found.record.headers.map {
+                JSONValue.Member(
+                    name: $0.key.utf8 ?? "", value: $0.value?.utf8.map(JSONValue.string) ?? .null)
+            }
+            guard matches(.headers, .object(members)) else { return false }
+        }
+        let parts = [
+            (Root.key, found.record.key, found.decodedKey),
+            (.value, found.record.value, found.decodedValue),
+        ]
+        for (root, data, decoded) in parts where reads(root) {
+            guard decoded?.json?.utf8.count ?? data?.count ?? 0 <= Self.documentBytesMax else {
+                return nil
+            }
+            var isAvro = false
+            if case .json(_, _, "AVRO", _) = decoded { isAvro = true }
+            // Binary data that could not be decoded has no fields.
+            guard let text = decoded?.json ?? (data == nil ? "null" : data?.utf8),
+                matches(root, Self.document(text), hasUnionLabels: isAvro)
+            else { return false }
+        }
+        return true
+    }
+
+    /// Parses JSON. Any other text is one string.
+    private static func document(_ text: String) -> JSONValue {
+        do { return try JSONValue(parsing: text) } catch { return .string(text) }
+    }
+}

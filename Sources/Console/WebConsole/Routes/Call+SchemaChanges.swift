@@ -1,0 +1,76 @@
+internal import Client
+internal import ClientAdmin
+internal import ConsoleData
+internal import Model
+internal import RegistryClient
+internal import SchemaModel
+internal import TextFormats
+internal import WireMessages
+
+/// The routes that check and register a schema version.
+extension Call {
+    private static let schemaBytesMax = 1 << 20
+    private static let referencesMax = 100
+
+    /// Checks a schema against the subject's compatibility level, without registering the schema.
+    func checkSchema() async throws -> JSONValue {
+        let (subject, definition) = try await proposedSchema()
+        let result = try await registry().call { client throws(RegistryClientError) in
+            try client.checkCompatibility(definition, subject: subject)
+        }
+        return object(["compatible": result.isCompatible, "messages": result.messages])
+    }
+
+    func registerSchema() async throws -> JSONValue {
+        let (subject, definition) = try await proposedSchema()
+        try await requireWrite(on: subject)
+        let (id, version) = try await registry().call { client throws(RegistryClientError) in
+            let id = try client.register(definition, subject: subject)
+            return (id, try client.lookUp(definition, subject: subject).version)
+        }
+        return object(["id": id, "version": version])
+    }
+
+    private func proposedSchema() async throws -> (subject: String, SchemaDefinition) {
+        let subject = try await visibleSubject(in: parameters)
+        let type = try parameters.choice(
+            "type", ["AVRO": SchemaType.avro, "JSON": .json, "PROTOBUF": .protobuf], default: .avro)
+        guard let text = try parameters.optionalText("schema", bytesMax: Self.schemaBytesMax) else {
+            throw parameters.invalid("schema", "the text of a schema")
+        }
+        let given = try parameters.objects("references")
+        guard given.count <= Self.referencesMax else {
+            throw parameters.invalid("references", "at most \(Self.referencesMax) references")
+        }
+        var definition = SchemaDefinition(type: type, text: text)
+        for reference in given {
+            // The registry's messages can quote a referenced schema, so the user must be allowed to see that schema.
+            definition.references.append(
+                SchemaReference(
+                    name: try reference.text("name"),
+                    subject: try await visibleSubject(in: reference),
+                    version: try reference.index("version")))
+        }
+        return (subject, definition)
+    }
+
+    /// Requires the Write permission on the subject's topic, or the Alter permission on the cluster.
+    private func requireWrite(on subject: String) async throws {
+        // No broker authorizes the request itself, so a change must not rely on cached permissions.
+        await view.topology.invalidate()
+        if try await view.topology.value().allowsOnCluster(.alter) { return }
+        if let name = Self.topicName(of: subject) {
+            var (request, topic) = (MetadataRequest(), MetadataRequest.MetadataRequestTopic())
+            topic.name = name
+            (request.topics, request.allowAutoTopicCreation) = ([topic], false)
+            request.includeTopicAuthorizedOperations = true
+            let operations = try await admin.send(request).message.topics.first?
+                .topicAuthorizedOperations
+            if (operations ?? 0) & (1 << Int32(AclOperation.write.rawValue)) != 0 { return }
+        }
+        throw APIError(
+            .forbidden,
+            "This requires the Write permission on the subject's topic, or the Alter permission on the cluster."
+        )
+    }
+}
