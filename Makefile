@@ -11,8 +11,8 @@ PREFIX ?= /usr/local
 IMAGE ?= martlet
 BASE_IMAGE ?= debian:bookworm-slim
 SWIFT_BUILD := Tests/Runner/swift-build $(BUILD)/build.log
-# Line tables are enough for backtraces. Omitting the other debug information and the index shortens every debug build.
-DEBUG_FLAGS := --disable-index-store -Xswiftc -use-ld=lld $(if $(DEBUG_INFO),,-Xswiftc -gline-tables-only)
+# Line tables are enough for backtraces. Omitting the other debug information shortens every debug build.
+DEBUG_FLAGS := -Xswiftc -use-ld=lld $(if $(DEBUG_INFO),,-Xswiftc -gline-tables-only)
 # With a static standard library, the binary starts in a millisecond and runs without a Swift installation.
 # The packages and the image are stripped, so debug information is generated only with DEBUG_INFO=1.
 RELEASE_FLAGS := -c release --static-swift-stdlib $(if $(DEBUG_INFO),,-debug-info-format none)

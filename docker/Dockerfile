@@ -38,7 +38,7 @@ RUN sh /tmp/scripts/install && rm -r /tmp/scripts
 ENV PATH=/opt/kafka/bin:$PATH
 USER appuser
 WORKDIR /opt/kafka
-EXPOSE 8081 9092 9644
+EXPOSE 8081 8083 9092 9644
 VOLUME ["/etc/kafka/secrets", "/mnt/shared/config", "/var/lib/kafka/data"]
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=2s --timeout=3s --start-period=60s --retries=5 \

@@ -18,6 +18,7 @@ import urllib.error
 import urllib.request
 
 from cluster import BINARY, PORT_BASE, decode_binary, decode_binary_at, run
+from databases import eventually
 
 PORT = PORT_BASE + 60
 
@@ -215,6 +216,26 @@ class Container(unittest.TestCase):
         self.assertIn("broker 7 already uses the same ZooKeeper", self.rejection(second))
         unavailable = {**second, "KAFKA_ZOOKEEPER_CONNECT": f"127.0.0.1:{PORT + 3}"}
         self.assertIn("its ID is 8 rather than 1", self.rejection(unavailable))
+
+    def test_the_variables_of_a_connect_image_start_a_worker_and_no_broker(self):
+        self.start(self.environment())
+        topics = {f"{kind}_STORAGE_TOPIC": kind for kind in ("CONFIG", "OFFSET", "STATUS")}
+        debezium = {"BOOTSTRAP_SERVERS": f"127.0.0.1:{PORT}", "REST_PORT": str(PORT + 4), **topics}
+        confluent = {f"CONNECT_{name}": value for name, value in {
+            **debezium, "GROUP_ID": "1", "KEY_CONVERTER": "StringConverter", "VALUE_CONVERTER": "StringConverter"}.items()}
+        for variables in debezium, confluent:
+            directory = self.enterContext(tempfile.TemporaryDirectory())
+            worker = subprocess.Popen([BINARY, "container-start", "--config-dir", directory], env=variables,
+                                      stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            self.processes.append(worker)
+            eventually(lambda: subprocess.run(
+                ["curl", "-fs", f"http://127.0.0.1:{PORT + 4}/health"], capture_output=True).returncode == 0, "the worker")
+            self.assertEqual(os.listdir(directory), ["connect-distributed.properties"])
+            self.stop(worker)
+
+    def test_the_variables_of_a_program_that_the_image_lacks_start_no_broker(self):
+        self.assertIn("KSQL_BOOTSTRAP_SERVERS configures ksqlDB", self.rejection({"KSQL_BOOTSTRAP_SERVERS": "kafka:9092"}))
+        self.assertFalse(os.path.exists(self.config))
 
     def test_config_file_mounted_over_the_generated_one_is_used_and_not_overwritten(self):
         os.mkdir(self.config)

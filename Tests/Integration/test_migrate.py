@@ -83,6 +83,16 @@ class SingleNode(unittest.TestCase):
             ("warning", "downtime"), ("warning", "java-plug-in"), ("note", "ignored-setting"),
             ("note", "durability"), ("note", "monitoring")})
 
+    def test_a_config_provider_that_cannot_be_used_does_not_hide_the_other_findings(self):
+        for provider, check in [("com.example.VaultProvider", "java-plug-in"),
+                                ("org.apache.kafka.common.config.provider.FileConfigProvider", "configuration")]:
+            checked = run("migrate", "check", "--json", "--config", self.config("provider", **{
+                "config.providers": "p", "config.providers.p.class": provider, "num.partitions": "${p:/missing:n}",
+                "remote.log.storage.system.enable": "true"}), check=False)
+            self.assertEqual(checked.returncode, 3, checked.stderr)
+            self.assertEqual({found for severity, found in findings(checked) if severity == "error"},
+                             {check, "tiered-storage"})
+
     def test_check_rejects_files_that_martlet_cannot_start_from(self):
         for changes, check in [
                 ({"zookeeper.connect": "zk:2181"}, "zookeeper"),

@@ -131,7 +131,6 @@ extension Admin {
         var request = IncrementalAlterConfigsRequest()
         request.resources = [entry]
         request.validateOnly = validateOnly
-        let preparedRequest = request
         // A broker owns its log levels, and validates its own configs before it forwards them. Replication throttles go
         // to the controller, so that a reassignment can set them for a broker that is down.
         let throttles = [
@@ -143,12 +142,25 @@ extension Admin {
             && configuration.endpointType == .brokers
             && entry.configs.contains { !throttles.contains($0.name) }
         let isHandledByBroker = resource.kind == .brokerLogger || needsBrokerValidation
-        let destination: RequestDestination =
-            isHandledByBroker ? destination(for: resource) : .controller
+        let broker = destination(for: resource)
+        do {
+            try await alterConfigs(request, at: isHandledByBroker ? broker : .controller)
+        } catch {
+            // An Apache Kafka broker rejects the configs of any other broker, including its throttles.
+            guard case .rejected(.invalidRequest, _) = error, case .node = broker,
+                !isHandledByBroker, configuration.endpointType == .brokers
+            else { throw error }
+            try await alterConfigs(request, at: broker)
+        }
+    }
+
+    private func alterConfigs(
+        _ request: IncrementalAlterConfigsRequest, at destination: RequestDestination
+    ) async throws(ClientError) {
         let done = try await retrying("changing configs") {
             remaining throws(ClientError) -> Result<Void, ClientError> in
             try await capturingUnknownTopic { () async throws(ClientError) in
-                let response = try await send(preparedRequest, to: destination, within: remaining)
+                let response = try await send(request, to: destination, within: remaining)
                     .message
                 for result in response.responses { try result.errorCode.check(result.errorMessage) }
             }

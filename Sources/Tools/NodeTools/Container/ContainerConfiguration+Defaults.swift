@@ -29,12 +29,33 @@ extension ContainerConfiguration {
             addControllerListener(isSingleNode: isSingleNode)
         }
         if isSingleNode { try formSingleNodeQuorum() }
+        if !isSingleNode, isOnlyVoter, isBroker, replicationEvidence == nil {
+            useOneReplicaForInternalTopics()
+        }
         // Bitnami's image gives the internal topics one replica, and compose files with fewer than three brokers rely
         // on that.
         let hasThreeBrokers = isController && list("controller.quorum.voters").count >= 3
         if environment["KAFKA_CFG_PROCESS_ROLES"] != nil, !hasThreeBrokers {
             for key in Self.internalTopicReplicas { setDefault(key, "1") }
         }
+    }
+
+    /// Whether the node is a controller whose configured quorum has no other member.
+    private var isOnlyVoter: Bool {
+        let startsAlone =
+            environment.quorumFlags.contains("--standalone")
+            && list("controller.quorum.bootstrap.servers").count == 1
+        return isController && (list("controller.quorum.voters").count == 1 || startsAlone)
+    }
+
+    /// With Kafka's default of three replicas, a single broker is healthy but can never create the offsets topic.
+    private mutating func useOneReplicaForInternalTopics() {
+        let unset = Self.internalTopicReplicas.filter { properties[$0] == nil }
+        for key in unset { properties[key] = "1" }
+        guard unset.contains("offsets.topic.replication.factor") else { return }
+        notices.append(
+            "This node is the only voter of its quorum, so the internal topics get one replica. If other "
+                + "brokers will join, set KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR.")
     }
 
     /// Sets the broker's default `listeners`.
@@ -111,17 +132,20 @@ extension ContainerConfiguration {
         setDefault("group.initial.rebalance.delay.ms", "0")
     }
 
-    /// Throws if the replication settings require several brokers, but no controller quorum is configured.
-    private func rejectReplication() throws(ToolFailure) {
+    /// The first setting or startup topic that needs several brokers, or nil if one broker is enough.
+    private var replicationEvidence: String? {
         let keys = [
             "offsets.topic.replication.factor", "default.replication.factor", "min.insync.replicas",
         ]
-        let evidence =
-            keys.first { Int(properties[$0]?.trimmingWhitespace ?? "") ?? 1 > 1 }
+        return keys.first { Int(properties[$0]?.trimmingWhitespace ?? "") ?? 1 > 1 }
             .map { "\($0)=\(properties[$0] ?? "")" }
             ?? topics.first { $0.replicationFactor > 1 }
             .map { "the topic \($0.name) in KAFKA_CREATE_TOPICS" }
-        guard let evidence else { return }
+    }
+
+    /// Throws if the replication settings require several brokers, but no controller quorum is configured.
+    private func rejectReplication() throws(ToolFailure) {
+        guard let evidence = replicationEvidence else { return }
         let cause =
             zooKeeperClaim == nil
             ? "No controller quorum is configured" : "Martlet does not use ZooKeeper"

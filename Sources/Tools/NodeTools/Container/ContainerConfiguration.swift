@@ -54,7 +54,9 @@ struct ContainerConfiguration {
         }
         translateLegacyAddress()
         try replaceZooKeeper()
-        if file == nil || zooKeeperClaim != nil { try applyDefaults() }
+        // Start scripts append settings to this file, which Bitnami's image generates from the variables.
+        let isAppendix = file?.path == otherPaths[0] && file?.properties["process.roles"] == nil
+        if file == nil || isAppendix || zooKeeperClaim != nil { try applyDefaults() }
         restoreListenerPrefixes()
         try loadBitnamiJAASFile()
         if !ignoresVariables, environment.hasBitnamiVariables { try applyBitnamiSecurity() }

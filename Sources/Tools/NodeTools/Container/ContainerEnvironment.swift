@@ -16,6 +16,7 @@ struct ContainerEnvironment {
     init(_ variables: [String: String], host: ContainerHost) throws(ToolFailure) {
         self.variables = variables
         try rejectCommands()
+        adoptDebeziumVariables()
         for secret in Self.secrets {
             guard let name = self.variables.removeValue(forKey: secret.variable), !name.isEmpty
             else { continue }
@@ -95,6 +96,29 @@ struct ContainerEnvironment {
         }
         key.removeLast()
         return key.isEmpty ? nil : key
+    }
+
+    /// Translates the variables without a prefix in Debezium's broker image, unless a prefixed variable replaces them.
+    private mutating func adoptDebeziumVariables() {
+        func isSet(_ suffix: String) -> Bool {
+            self["KAFKA_\(suffix)"] ?? self["KAFKA_CFG_\(suffix)"] != nil
+        }
+        var adopted: [String: String] = [:]
+        if !isSet("NODE_ID"), !isSet("BROKER_ID") {
+            // Other tools use the name NODE_ID for values that are not numbers.
+            adopted["KAFKA_NODE_ID"] = (self["NODE_ID"] ?? self["BROKER_ID"]).flatMap { Int32($0) }
+                .map { String($0) }
+        }
+        if !isSet("PROCESS_ROLES") {
+            let roles = [
+                "combined": "broker,controller", "broker": "broker", "controller": "controller",
+            ]
+            adopted["KAFKA_PROCESS_ROLES"] = self["NODE_ROLE"].flatMap { roles[$0] }
+            if !isSet("ZOOKEEPER_CONNECT") {
+                adopted["KAFKA_ZOOKEEPER_CONNECT"] = self["ZOOKEEPER_CONNECT"]
+            }
+        }
+        variables.merge(adopted) { $1 }
     }
 
     private func rejectCommands() throws(ToolFailure) {

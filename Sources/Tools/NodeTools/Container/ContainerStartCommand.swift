@@ -11,8 +11,8 @@ package import ToolKit
 /// `martlet container-start`, the default command of the container image.
 ///
 /// It writes `server.properties`, formats new storage, and then replaces itself with `martlet server-start`, so that
-/// the node receives the engine's signals directly. With `SCHEMA_REGISTRY_KAFKASTORE_*` variables, it starts a schema
-/// registry instead.
+/// the node receives the engine's signals directly. If the variables are those of a schema registry or a Connect
+/// worker, it starts that service instead.
 package enum ContainerStartCommand: Tool {
     package static let name = "container-start"
     package static let summary = "Start a node that is configured by KAFKA_* environment variables."
@@ -50,11 +50,8 @@ package enum ContainerStartCommand: Tool {
             return ExitCode.success
         }
         let directory = arguments.value("config-dir") ?? "/opt/kafka/config"
-        if let properties = ContainerEnvironment.schemaRegistryProperties(
-            in: HostProcess.environment)
-        {
-            try startSchemaRegistry(
-                properties, file: directory + "/schema-registry.properties", host)
+        if let service = try ContainerService.requested(by: HostProcess.environment) {
+            return try start(service, in: directory, arguments, host)
         }
         var file = directory + "/server.properties"
         var mounted = [(arguments.value("mounted") ?? "/mnt/shared/config") + "/server.properties"]
@@ -75,8 +72,12 @@ package enum ContainerStartCommand: Tool {
         let node = try nodeConfiguration(file, host)
         let storedClusterID = try storedClusterID(node, host)
         if let claim = configuration.zooKeeperClaim {
-            host.output.error("Checking ZooKeeper for other brokers. This can take 20 seconds.")
-            let holder = await claim.register(using: try host.runtime())
+            let needsZooKeeper =
+                claim.rejection(holder: nil, isFormatted: storedClusterID != nil) != nil
+            host.output.error(
+                "Checking ZooKeeper for other brokers. This can take "
+                    + (needsZooKeeper ? "5 minutes if ZooKeeper starts slowly." : "20 seconds."))
+            let holder = await claim.register(using: try host.runtime(), isRequired: needsZooKeeper)
             if let reason = claim.rejection(holder: holder, isFormatted: storedClusterID != nil) {
                 throw .failed(reason)
             }
@@ -112,16 +113,21 @@ package enum ContainerStartCommand: Tool {
         }
     }
 
-    private static func startSchemaRegistry(
-        _ properties: Properties, file: String, _ host: ToolContext
-    ) throws(ToolFailure) -> Never {
-        try write(header + properties.text, to: file, host)
+    /// Replaces this process with the service. With `--configure`, the method only writes the file and returns.
+    private static func start(
+        _ service: ContainerService, in directory: String, _ arguments: Arguments,
+        _ host: ToolContext
+    ) throws(ToolFailure) -> Int32 {
+        let launched = arguments.value("launch")
+        let file = launched ?? arguments.value("configure") ?? "\(directory)/\(service.fileName)"
+        if launched == nil { try write(header + service.properties.text, to: file, host) }
+        if arguments.has("configure") { return ExitCode.success }
         do {
             try HostProcess.exec(
                 path: HostProcess.executablePath(),
-                arguments: ["martlet", SchemaRegistryStartCommand.name, file])
+                arguments: ["martlet", service.command, file])
         } catch {
-            throw .failed("the schema registry cannot be started: \(error.reason)")
+            throw .failed("martlet \(service.command) cannot be started: \(error.reason)")
         }
     }
 

@@ -11,6 +11,8 @@ internal import ToolKit
 struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
     /// How long to wait for a ZooKeeper on another host that exists but does not respond yet.
     static let startupTimeout = Duration.seconds(20)
+    /// How long to wait for a ZooKeeper on another host, if the broker cannot start without its response.
+    static let requiredTimeout = Duration.seconds(300)
     /// How long to wait for a ZooKeeper server whose address is loopback or does not resolve. The timeout is short,
     /// because such a server probably does not exist.
     static let absenceTimeout = Duration.seconds(2)
@@ -68,7 +70,10 @@ struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
     }
 
     /// Creates the znode if it does not exist, and returns its owner. Returns nil if ZooKeeper is not available.
-    func register(using runtime: ClientRuntime) async -> String? {
+    ///
+    /// - Parameter isRequired: whether the broker cannot start without ZooKeeper. The method then waits longer, also
+    ///   for a name that does not resolve because its container has not started yet.
+    func register(using runtime: ClientRuntime, isRequired: Bool) async -> String? {
         var waited = Duration.zero
         var limit = Self.absenceTimeout
         while waited < limit {
@@ -83,7 +88,11 @@ struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
                 }
                 if let holder = Self.holder(in: result.frames) { return holder }
                 let isLoopback = server.host == "localhost" || server.host.hasPrefix("127.")
-                if result.isResolved, !isLoopback { limit = Self.startupTimeout }
+                if !isLoopback, isRequired {
+                    limit = Self.requiredTimeout
+                } else if !isLoopback, result.isResolved {
+                    limit = Self.startupTimeout
+                }
                 waited += result.elapsed
             }
             await withCheckedContinuation { continuation in

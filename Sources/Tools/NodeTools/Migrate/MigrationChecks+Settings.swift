@@ -68,6 +68,16 @@ extension MigrationChecks {
         if name == "zookeeper.connect", value?.isEmpty == false {
             return zooKeeperMode(evidence: "\(origin): \(name)=\(value ?? "")")
         }
+        if name.hasPrefix("config.providers."), name.hasSuffix(".class"), let value,
+            isCustomProvider(value)
+        {
+            return HealthFinding(
+                .error, "java-plug-in", "Martlet cannot load the Java class \(value).",
+                evidence: "\(origin): \(name)=\(value)",
+                remedy:
+                    "provide the values in files or variables, and use the file, directory or environment config provider"
+            )
+        }
         let setting: Setting
         switch Settings.classify(name) {
         case .passedThrough: return nil
@@ -95,6 +105,12 @@ extension MigrationChecks {
             HealthFinding(
                 .note, "ignored-setting", "\(name) has no effect, because \(reason).",
                 evidence: evidence, remedy: "none is needed; keep the setting for a rollback")
+        }
+    }
+
+    private static func isCustomProvider(_ className: String) -> Bool {
+        !ConfigProvider.ProviderType.allCases.contains {
+            "org.apache.kafka.common.config.provider.\($0.rawValue)" == className.trimmingWhitespace
         }
     }
 

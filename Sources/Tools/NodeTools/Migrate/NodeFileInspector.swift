@@ -15,16 +15,21 @@ struct NodeFileInspector: Sendable {
 
     /// - Parameter clusterID: the ID of the running cluster, if it was inspected too.
     func findings(clusterID: String?) throws(ToolFailure) -> [HealthFinding] {
-        let properties = try host.nodeProperties(ofFile: path)
+        let (properties, unresolved) = try readProperties()
         var findings: [HealthFinding] = []
-        var explained: Set<String> = []
-        for name in properties.keys {
+        // The values of variables that could not be resolved are unknown, so they cannot be checked.
+        var explained = Set(
+            properties.keys.filter { unresolved != nil && properties[$0]?.contains("${") == true })
+        for name in properties.keys where !explained.contains(name) {
             guard
                 let finding = MigrationChecks.finding(
                     setting: name, value: properties[name], origin: path)
             else { continue }
             findings.append(finding)
             if finding.severity == .error { explained.insert(name) }
+        }
+        if let unresolved, !explained.contains(where: { $0.hasPrefix("config.providers.") }) {
+            findings.append(unresolved)
         }
         // A file for ZooKeeper mode lacks the KRaft settings, and listing those would only hide the cause.
         guard !explained.contains("zookeeper.connect") else { return findings }
@@ -50,6 +55,23 @@ struct NodeFileInspector: Sendable {
         // The startup checks stop at their first error, which would repeat one of the errors above.
         guard !findings.contains(where: { $0.severity == .error }) else { return findings }
         return findings + startupFindings(of: node)
+    }
+
+    /// Reads the file. If its variables cannot be resolved, the method returns the file as it is, and the failure.
+    private func readProperties() throws(ToolFailure) -> (Properties, unresolved: HealthFinding?) {
+        let unchanged = try host.properties(ofFile: path)
+        do {
+            return (try host.nodeProperties(ofFile: path), nil)
+        } catch {
+            guard case .failed(let cause) = error else { throw error }
+            let finding = HealthFinding(
+                .error, "configuration", "Martlet cannot resolve the settings in \(path).",
+                evidence: cause,
+                remedy:
+                    "correct the cause, and run the check with the node's user and environment variables"
+            )
+            return (unchanged, finding)
+        }
     }
 
     /// Runs the checks of `server-start` on the metadata log, the coordinator topics and the security settings.
