@@ -43,6 +43,7 @@ STAGE_OPTIONS = $(if $(MINUTES),--minutes $(MINUTES)) $(if $(RERUN),--rerun)
 CORE_STAGES := unit codec core
 EXTENDED_STAGES := counts seeds extended
 ACTIONLINT := $(BUILD)/actionlint/bin/actionlint
+BIOME := $(BUILD)/biome/bin/biome
 
 .PHONY: deps packages python java build debug-build test test-extended test-all unit seeds tested-binary integration \
 	conformance processes simulate simulate-soak simulate-mutants fuzz lint format bench failover-bench counts cluster \
@@ -127,6 +128,18 @@ $(ACTIONLINT): | packages
 	  GOBIN=$(abspath $(@D)) go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.7; \
 	fi
 
+# Debian packages neither Biome nor another formatter for current JavaScript.
+$(BIOME):
+	@if command -v biome >/dev/null; then \
+	  mkdir -p $(@D) && ln -sf "$$(command -v biome)" $@; \
+	elif command -v micromamba >/dev/null; then \
+	  micromamba create --quiet --yes --prefix $(abspath $(BUILD))/biome --override-channels -c conda-forge biome=2.4.10; \
+	else \
+	  echo "Biome checks the console's JavaScript, but it was not found. Put biome 2.4 on the PATH (https://biomejs.dev)," \
+	    "or install micromamba (https://mamba.readthedocs.io)." >&2; \
+	  exit 1; \
+	fi
+
 build: packages ## build the release binary, .build/release/martlet; DEBUG_INFO=1 adds line numbers for backtraces
 	@if [ ! -e $(BUILD)/release/martlet ]; then \
 	  cores=$$(nproc); seconds=$$(($(RELEASE_CPU_SECONDS) * (cores + 2) / (3 * cores))); \
@@ -202,12 +215,18 @@ fuzz: tested-binary python ## send requests with boundary values to real nodes f
 	  $(if $(ROUND),--round $(ROUND)) $(if $(PASSES),--passes $(PASSES)) $(if $(ONLY),--only $(ONLY)) \
 	  $(if $(REPEATS),--repeats-max $(REPEATS))
 
-lint: debug-build $(ACTIONLINT) ## check the Swift formatting and the workflow files, and run the architecture tests
+lint: debug-build python $(ACTIONLINT) $(BIOME) ## check the Swift, Python and JavaScript code and the workflow files, and run the architecture tests
+	$(PYTHON) -m ruff check --quiet Tests
+	$(PYTHON) -m ruff format --quiet --check Tests
+	$(BIOME) check --error-on-warnings
 	swift format lint --strict --parallel --recursive Package.swift Sources Tests docs/examples/streams
 	$(ACTIONLINT) .github/workflows/*.yml
 	@$(STAGES) unit --filter ArchitectureTests
 
-format: ## format all Swift code
+format: python $(BIOME) ## format the Swift, Python and JavaScript code
+	$(PYTHON) -m ruff check --quiet --select I --fix Tests
+	$(PYTHON) -m ruff format --quiet Tests
+	$(BIOME) format --write
 	swift format --in-place --parallel --recursive Package.swift Sources Tests docs/examples/streams
 
 bench: build python ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RUNS=n AGAINST=host:port,… AGAINST_PIDS=… KAFKA_HOME=… DEBEZIUM_HOME=…

@@ -142,7 +142,7 @@ extension Call {
         return try await send(record)
     }
 
-    /// Writes a copy of a stored record. The copy has the same bytes in its key, value and headers, and a new timestamp.
+    /// Writes a copy of a stored record. The copy has the same key, value and headers, and a new timestamp.
     func resend() async throws -> JSONValue {
         let source = try await topic(named: try parameters.name("topic")).topic
         let partition = try parameters.index("partition")

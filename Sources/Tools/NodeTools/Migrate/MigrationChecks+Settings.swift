@@ -75,7 +75,7 @@ extension MigrationChecks {
                 .error, "java-plug-in", "Martlet cannot load the Java class \(value).",
                 evidence: "\(origin): \(name)=\(value)",
                 remedy:
-                    "provide the values in files or variables, and use the file, directory or environment config provider"
+                    "provide the values through the file, directory or environment config provider"
             )
         }
         let setting: Setting
