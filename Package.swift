@@ -187,6 +187,9 @@ let io: [Target] = [
         uses: ["CCurl", "Bytes", "Model", "Ports", "Platform", "Networking"]),
     module("HTTPRouting", in: "IO", uses: ["Bytes", "Ports"], optimize: .buildTime),
     module(
+        "HTTPAccess", in: "IO", uses: ["Model", "Ports", "Telemetry", "HTTPRouting"],
+        optimize: .buildTime),
+    module(
         "HTTPServer", in: "IO",
         uses: ["CMicroHTTP", "Bytes", "Model", "Ports", "Platform", "Networking", "HTTPRouting"],
         optimize: .buildTime),
@@ -287,13 +290,14 @@ let schemas: [Target] = [
         uses: [
             "Bytes", "Client", "CompactedTopics", "Compression", "HTTPRouting", "Model", "Ports",
             "Records", "RegistryCore", "Telemetry", "TextFormats", "Wire", "WireMessages", "SASL",
+            "HTTPAccess",
         ]),
     module(
         "RegistryServer", in: "Schemas",
         uses: [
             "Bytes", "Client", "ClientSetup", "Configuration", "HTTPClient", "HTTPRouting",
             "HTTPServer", "Model", "Networking", "Platform", "Ports", "RegistryCore",
-            "RegistryService", "Telemetry", "TextFormats",
+            "RegistryService", "Telemetry", "TextFormats", "HTTPAccess",
         ], optimize: .buildTime),
     module(
         "MartletSchemas", in: "Schemas",
@@ -368,7 +372,7 @@ let connect: [Target] = [
             "Bytes", "Model", "Ports", "TextFormats", "Records", "Patterns", "Cryptography",
             "Configuration", "Telemetry", "Platform", "Networking", "HTTPClient", "HTTPRouting",
             "HTTPServer", "Client", "ClientAdmin", "ClientSetup", "ConnectAPI", "ConnectCore",
-            "ConnectHerder",
+            "ConnectHerder", "HTTPAccess",
         ]),
     module(
         "ConnectMirror", in: "Connect",
@@ -409,7 +413,7 @@ let console: [Target] = [
             "ClusterHistory", "Cryptography", "SASL", "Configuration", "Telemetry", "Platform",
             "HTTPClient", "HTTPRouting", "HTTPServer", "Client", "ClientAdmin", "ClientSetup",
             "SchemaModel", "SchemaFormats", "RegistryClient", "Diagnostics", "ConsoleAssets",
-            "ConsoleData", "Balancing", "InternalRecords",
+            "ConsoleData", "Balancing", "InternalRecords", "HTTPAccess",
         ], optimize: .buildTime),
 ]
 
@@ -499,6 +503,7 @@ let server: [Target] = [
             "Raft", "Metadata", "Controller", "Replication", "LogStorage", "ServerCore",
             "KRaftServer", "LogManager", "RequestPipeline", "Replicas", "ClusterMembership",
             "RequestDispatch", "KafkaAPIs", "NodeMetrics", "ClusterHistory", "HTTPRouting",
+            "HTTPAccess",
         ], optimize: .buildTime),
 ]
 
@@ -674,6 +679,9 @@ let unitTests: [Target] = [
     tests(
         "HTTPServerTests", in: "IO",
         uses: ["Bytes", "Ports", "HTTPRouting", "HTTPServer"]),
+    tests(
+        "HTTPAccessTests", in: "IO",
+        uses: ["Bytes", "Model", "Ports", "Telemetry", "HTTPRouting", "HTTPAccess"]),
     tests("SQLClientTests", in: "IO", uses: ["Platform", "SQLClient"]),
     tests(
         "IdentityProvidersTests", in: "IO", uses: ["Bytes", "Model", "Ports", "IdentityProviders"]),

@@ -90,6 +90,7 @@ enum ModuleLayers {
         "Security": ModuleSet(modules: ["Cryptography", "SASL"]),
         "Diagnostics": ModuleSet(modules: ["Coordination"]),
         "LogStorage": ModuleSet(modules: ["Records", "Compression", "ProducerState"]),
+        "HTTPAccess": ModuleSet(modules: ["Telemetry"]),
         "ToolKit": ModuleSet(modules: ["ConnectAPI", "ConnectTime"]),
         "ConnectTools": ModuleSet(modules: ["ConnectCore"]),
         "martlet": ModuleSet(
@@ -161,7 +162,7 @@ enum ModuleLayers {
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",
             "IdentityProviders", "MartletClient", "ConnectAPI", "ConnectRuntime", "ConnectFiles",
             "StreamsRuntime", "MartletStreams", "RegistryClient",
-            "Diagnostics", "WebConsole",
+            "Diagnostics", "WebConsole", "HTTPAccess",
         ]),
         "Glibc": ModuleSet(modules: [
             "SQLClient", "Bytes", "Platform", "Networking", "wire-generator", "asset-generator",

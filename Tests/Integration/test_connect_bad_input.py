@@ -146,7 +146,7 @@ class BadInput(SinkTestCase):
         with socket.create_connection(("127.0.0.1", self.worker.port), timeout=120) as connection:
             connection.sendall(("POST /connectors HTTP/1.1\r\nHost: localhost\r\nOrigin: https://example.com\r\n"
                                 f"Content-Length: {len(body)}\r\n\r\n{body}").encode())
-            self.assertIn(b" 415 ", connection.recv(100))
+            self.assertIn(b" 403 ", connection.recv(100))
 
     def test_a_key_cannot_send_an_http_request_to_the_parent_resource(self):
         endpoint = self.endpoint(lambda _: (200, {}, b""))

@@ -99,6 +99,34 @@ class Rendering(unittest.TestCase):
         self.assertEqual(json.loads(data["martlet.json"]), json.loads(read(files["dashboard.json"])))
         self.assertEqual(of_kind(manifests, "PrometheusRule")[0]["spec"], yaml.safe_load(read(files["alerts.yaml"])))
 
+    def test_the_network_policy_opens_each_port_only_to_its_sources(self):
+        def sources(values):
+            (policy,) = of_kind(render(values), "NetworkPolicy")
+            own, *rules = policy["spec"]["ingress"]
+            self.assertEqual(own, {"from": [{"podSelector": policy["spec"]["podSelector"]}]})
+            return {port["port"]: rule.get("from", "everyone") for rule in rules for port in rule["ports"]}
+
+        default = sources({})
+        self.assertEqual((sorted(default), default[9092]), ([9092, 9404], [{"podSelector": {}}]))
+        self.assertIn("prometheus", default[9404][0]["podSelector"]["matchExpressions"][0]["values"])
+        self.assertEqual(sources({"networkPolicy": {"clients": [], "metrics": []}}), {})
+        values = documented_values()
+        documented, policy = sources(values), values["networkPolicy"]
+        self.assertEqual(documented, {9092: policy["clients"], 8081: policy["clients"], 9644: policy["console"],
+                                      9404: policy["metrics"], 9095: "everyone"})
+        self.assertEqual(of_kind(render({"networkPolicy": {"enabled": False}}), "NetworkPolicy"), [])
+
+    def test_the_console_is_exposed_only_with_sasl_or_on_request(self):
+        sasl = {"sasl": {"enabled": True, "secretName": "users"}}
+        for values, is_exposed in [({}, False), (sasl, True), ({"console": {"expose": True}}, True),
+                                   ({**sasl, "console": {"expose": False}}, False)]:
+            manifests = render(values)
+            ports = [port["port"] for service in of_kind(manifests, "Service") for port in service["spec"]["ports"]]
+            properties = of_kind(manifests, "ConfigMap")[0]["data"]["server.properties"].splitlines()
+            self.assertEqual(9644 in ports, is_exposed, values)
+            self.assertIn(f"http.listener={'0.0.0.0' if is_exposed else '127.0.0.1'}:9644", properties)
+            self.assertIn(f"console.allow.writes={str('sasl' in values).lower()}", properties)
+
     def test_a_new_configuration_restarts_the_pods_but_a_new_broker_does_not(self):
         def template(values):
             return of_kind(render(values), "StatefulSet")[0]["spec"]["template"]
@@ -181,6 +209,13 @@ class Pods(unittest.TestCase):
         except OSError:
             return None
 
+    def scrape(self, pod, port=None):
+        """Returns the metrics at a port of a pod. The default is the port of the PodMonitor."""
+        (monitor,) = of_kind(render({"metrics": {"podMonitor": {"enabled": True}}}), "PodMonitor")
+        port = port or pod.port(monitor["spec"]["podMetricsEndpoints"][0]["port"])
+        with urllib.request.urlopen(f"http://{pod.address}:{port}/metrics", timeout=TIMEOUT) as response:
+            return response.read().decode()
+
     def assert_console_lists_topic(self, url, context=None, **credentials):
         opener = urllib.request.build_opener(
             urllib.request.HTTPSHandler(context=context), urllib.request.HTTPCookieProcessor())
@@ -215,8 +250,8 @@ class Pods(unittest.TestCase):
             self.assertNotEqual(pod.address, address)
             self.wait_for_isr(3)
         self.assert_records("a", "b", "martlet-0", "martlet-1")
-        self.assertEqual(self.status(f"http://{SERVICE}:9644/metrics"), 200)
-        self.assert_console_lists_topic(f"http://{SERVICE}:9644")
+        self.assertIn('topic="t"', self.scrape(pods[0]))
+        self.assertIsNone(self.status(f"http://{pods[0].address}:9644/"), "other pods cannot reach the console")
         self.assertIsNone(self.status(f"http://{SERVICE}:8081/"))
 
     def secrets(self):
@@ -267,6 +302,8 @@ class Pods(unittest.TestCase):
 
         context = ssl.create_default_context(cafile=self.certificates.authority)
         self.assert_console_lists_topic(f"https://{SERVICE}:9644", context, username="admin", password="admin-secret")
+        self.assertIn('topic="t"', self.scrape(pods[0]))
+        self.assertNotIn('topic="t"', self.scrape(pods[0], 9644))
         headers = {"Content-Type": "application/json",
                    "Authorization": "Basic " + base64.b64encode(b"admin:admin-secret").decode()}
         for pod in pods:
@@ -290,7 +327,13 @@ class Pods(unittest.TestCase):
         with self.assertRaises(KafkaException):
             AdminClient({"bootstrap.servers": f"{SERVICE}:9092", **self.certificates.librdkafka(), "log_level": 0}
                         ).list_topics(timeout=2)
-        self.assertEqual(self.status(f"http://{pods[0].address}:9644/"), 404)
+        self.assertEqual([self.status(f"http://{pods[0].address}:{port}/") for port in (9404, 9644)], [404, None])
+
+    @isolated
+    def test_an_exposed_console_without_sasl_is_read_only(self):
+        self.start(self.install({"replicas": 1, "controllers": {"replicas": 1}, "console": {"expose": True}}))
+        self.tool("topics", "--create", "--topic", "t")
+        self.assert_console_lists_topic(f"http://{SERVICE}:9644")
 
     @isolated
     def test_a_broker_beyond_the_controllers_joins_the_cluster(self):

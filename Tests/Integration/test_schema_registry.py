@@ -119,7 +119,7 @@ class BadInput(RegistryInBroker):
             with self.subTest(target=target, body=str(body)[:60]):
                 self.assertEqual(self.rest.error(method, target, body), code)
 
-    def test_cyclic_references_and_exhausted_ids_are_rejected(self):
+    def test_cyclic_references_and_exhausted_versions_are_rejected(self):
         def schema(number, target=None):
             references = [{"name": target, "subject": target, "version": 1}] if target else []
             return {"schema": '{"title":"%d"}' % number, "schemaType": "JSON", "references": references, "id": number}
@@ -131,7 +131,7 @@ class BadInput(RegistryInBroker):
         self.rest.ok("POST", "/subjects/:.cycle:c/versions", {**schema(2 ** 31 - 1), "version": 2 ** 31 - 1})
         self.rest.ok("DELETE", "/mode/:.cycle:")
         self.assertEqual(self.rest.error("POST", "/subjects/:.cycle:c/versions", {"schema": '"int"'}), 42205)
-        self.assertEqual(self.rest.error("POST", "/subjects/:.cycle:d/versions", {"schema": '"int"'}), 50001)
+        self.assertEqual(self.rest.register(":.cycle:d", '"int"'), 3, "an import does not use up the IDs")
 
     def test_a_nested_qualifier_cannot_change_another_context(self):
         first = self.rest.register(":.victim:s", '"int"')

@@ -166,6 +166,22 @@ class ExistingTopic(unittest.TestCase):
                 self.assertEqual(registry.register(f"s{number}", record_schema(f"S{number}")), number, value)
             self.assertLess(len(read_topic(cluster)), 5 * len(forged))
 
+    def test_forged_ids_neither_block_a_context_nor_cause_an_id_to_be_assigned_twice(self):
+        highest = '{"keytype":"NOOP","subject":":.:","magic":0}'
+        schema = '{"keytype":"SCHEMA","subject":"x","version":1,"magic":1}'
+        forged = [(highest, json.dumps({"maxId": number})) for number in (2 ** 31 - 1, 2 ** 31 - 2, 1, -1)] + [
+            (highest, None), ('{"keytype":"NOOP","magic":0}', json.dumps({"maxId": 2 ** 31 - 1})),
+            (schema, json.dumps({"id": 2 ** 31 - 1, "schema": '"null"'})), (schema, None)]
+        with Cluster(1, **FAST_GROUPS) as cluster, Registry(cluster.start()) as registry:
+            producer = Producer({"bootstrap.servers": cluster.bootstrap})
+            self.assertEqual(registry.register("s", record_schema("First")), 1)
+            for number, (key, value) in enumerate(forged, 2):
+                producer.produce("_schemas", value, key)
+                self.assertEqual(producer.flush(LIMIT), 0)
+                self.assertEqual(registry.register(f"s{number}", record_schema(f"S{number}")), number, value)
+            registry.kill()
+            self.assertEqual(registry.start().register("last", record_schema("Last")), len(forged) + 2)
+
     def test_a_topic_that_retention_would_delete_and_unsupported_settings_stop_the_start(self):
         with Cluster(1) as cluster:
             cluster.start().create_topic("_schemas")

@@ -3,6 +3,7 @@ internal import Client
 internal import ClientSetup
 internal import ConsoleData
 internal import Cryptography
+internal import HTTPAccess
 internal import HTTPClient
 internal import HTTPRouting
 internal import Model
@@ -21,7 +22,7 @@ final class ConsoleAPI: Sendable {
     private enum Cookie: String { case session, device }
 
     private let settings: ConsoleSettings
-    private let log: Log
+    private let auditLog: AuditLog
     private let thread: ClientThread
     private let sessions: SessionStore
     private let access: Cached<ClusterAccess>
@@ -32,7 +33,7 @@ final class ConsoleAPI: Sendable {
     private let limiter = Mutex(RequestLimiter())
 
     init(_ settings: ConsoleSettings, log: Log) throws(ClientSetupError) {
-        (self.settings, self.log) = (settings, log)
+        (self.settings, auditLog) = (settings, AuditLog(log, service: "console"))
         thread = try ClientThread(name: "console-client") {
             log.write(.warn, "credentialRenewalFailed", peer: "", ["cause": $0])
         }
@@ -141,14 +142,13 @@ final class ConsoleAPI: Sendable {
 
     private func audit(_ request: HTTPRequest, _ call: Call, _ session: Session, failure: APIError?)
     {
-        var fields: LogFields = [
-            "principal": session.principal, "peer": request.peer,
-            "action": request.segments.dropFirst().joined(separator: "/"),
-            "target": call.parameters.auditTarget(hasSucceeded: failure == nil),
-            "outcome": failure?.code.rawValue ?? "ok",
-        ]
-        call.parameters.appendAuditFields(to: &fields)
-        log.info("consoleAction", fields)
+        let action = AuditLog.Action(
+            name: request.segments.dropFirst().joined(separator: "/"),
+            target: call.parameters.auditTarget(hasSucceeded: failure == nil),
+            outcome: failure?.code.rawValue ?? "ok")
+        auditLog.action(action, by: session.user, in: request) {
+            call.parameters.appendAuditFields(to: &$0)
+        }
     }
 
     // MARK: Sessions
@@ -206,8 +206,7 @@ final class ConsoleAPI: Sendable {
         do {
             let started = try await sessions.logIn(login, to: client, attempt: attempt)
             if let previous { await sessions.end(previous) }
-            log.info(
-                "consoleLogin", ["principal": started.session.principal, "peer": request.peer])
+            auditLog.login(of: started.session.user, in: request)
             var response = describe(started.session, access)
             let device = "\(started.deviceToken); Max-Age=\(Self.deviceCookieSeconds)"
             response.headers += [
@@ -216,12 +215,12 @@ final class ConsoleAPI: Sendable {
             ]
             return response
         } catch {
-            log.write(
-                .warn, "consoleLoginFailed", peer: request.peer,
-                [
-                    "user": login.passwordUser ?? "", "peer": request.peer,
-                    "cause": APIError(error).message,
-                ])
+            let failure = APIError(error)
+            if failure.code == .loginFailed {
+                auditLog.loginFailed(of: login.passwordUser, in: request, cause: failure.message)
+            } else {
+                auditLog.loginRefused(of: login.passwordUser, in: request, cause: failure.message)
+            }
             throw error
         }
     }

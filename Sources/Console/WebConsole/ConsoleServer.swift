@@ -1,4 +1,5 @@
 internal import ClientSetup
+internal import HTTPAccess
 public import HTTPRouting
 public import HTTPServer
 internal import Model
@@ -37,7 +38,9 @@ public final class ConsoleServer: Sendable {
     /// - Parameter otherPaths: Handles the requests for paths that do not belong to the console.
     public init(_ settings: ConsoleSettings, log: Log, otherPaths: HTTPHandler? = nil) {
         (self.settings, self.log, self.otherPaths) = (settings, log, otherPaths)
-        policy = OriginPolicy(settings)
+        policy = OriginPolicy(
+            for: .browsers, boundHost: settings.boundHost, allowedHosts: settings.allowedHosts,
+            settingName: "console.allowed.hosts (--allowed-host for martlet console)")
     }
 
     /// Starts the HTTP server unless it is running.
@@ -92,6 +95,9 @@ public final class ConsoleServer: Sendable {
         Task {
             var response: HTTPResponse
             do { response = try await self.response(to: request) } catch {
+                if let rejection = error as? HTTPRejection {
+                    AuditLog(log, service: "console").requestRejected(request, rejection)
+                }
                 response = APIError(error).response
             }
             if !response.headers.contains(where: { $0.name == "Cache-Control" }) {

@@ -109,7 +109,8 @@ enum ServerStart {
             dataLoops.append(try EpollLoop(name: "data-\(index)", sharesThreads: true))
         }
         let controllerLoop = try configuration.isController ? EpollLoop(name: "controller") : nil
-        let httpLoop = try configuration.httpListener != nil ? EpollLoop(name: "http") : nil
+        let servesHTTP = configuration.httpListener != nil || configuration.metricsListener != nil
+        let httpLoop = try servesHTTP ? EpollLoop(name: "http") : nil
         var world = NodeEnvironment(
             fileSystem: LinuxFileSystem(), transport: transport, entropy: LinuxEntropy(),
             dataLoops: dataLoops, metadataLoop: metadataLoop,

@@ -51,13 +51,13 @@ public enum ConfigVariableResolver {
         }
     }
 
-    /// Returns true if the provider may read the environment variable. `allowlist.pattern` may match any part of the
-    /// name.
+    /// Returns true if the provider may read the environment variable. As in Kafka, `allowlist.pattern` must match
+    /// the whole name.
     private static func allows(
         _ provider: ConfigProvider, name: String
     ) throws(ConfigError) -> Bool {
         guard let pattern = provider.limit else { return true }
-        do { return try Patterns.TopicPattern.compile(".*(?:\(pattern)).*").matches(name) } catch {
+        do { return try Patterns.TopicPattern.compile(pattern).matches(name) } catch {
             throw ConfigError(
                 "config.providers.\(provider.name).param.allowlist.pattern", value: pattern,
                 allowed: "a pattern: \(error)")

@@ -108,6 +108,8 @@ struct BrokerDefaults {
     /// A connection with the broker's inter-broker address and credentials.
     let client: ClientConfiguration
     let hostName: String?
+    /// The hosts of all advertised listeners.
+    let advertisedHosts: [String]
     let replicationFactor: Int
     /// True if the broker authenticates or authorizes its clients, so that the registry must not be open to all.
     let isProtected: Bool
@@ -128,6 +130,7 @@ struct BrokerDefaults {
         client.credentials = try ClientConfiguration.interBrokerCredentials(of: node)
         client.clientID = "schema-registry"
         (self.client, hostName) = (client, advertised?.host)
+        advertisedHosts = node.advertisedListeners.map(\.host)
         replicationFactor = node.settings.int("offsets.topic.replication.factor")
         let listeners = node.brokerListeners.filter(\.securityProtocol.usesSASL).map(\.listener)
         isProtected = node.settings.hasAuthorizer || !listeners.isEmpty

@@ -1,7 +1,9 @@
-public import ClientSetup
 internal import Client
+public import ClientSetup
 internal import Configuration
+internal import HTTPAccess
 internal import Model
+internal import Networking
 internal import RegistryCore
 internal import RegistryService
 public import TextFormats
@@ -30,9 +32,10 @@ public struct RegistryConfiguration: Sendable {
     /// The host at which other instances reach this one, or nil for the canonical name of this machine.
     var hostName: String?
     let tls: TLSSettings?
-    /// The origins and methods that browsers may use (CORS).
-    let allowedOrigins: [String]
-    let allowedMethods: String
+    /// The names by which clients may reach this instance, in addition to `hostName`.
+    private let allowedHosts: [String]
+    private let allowedHostsSetting: String
+    private let crossOrigin: OriginPolicy.CrossOriginRules
     /// The messages about settings that are ignored.
     public private(set) var warnings: [String] = []
 
@@ -69,8 +72,11 @@ public struct RegistryConfiguration: Sendable {
         let boundHost = listeners.dropFirst(index).first.flatMap { $0.isWildcard ? nil : $0.host }
         hostName = properties["host.name"] ?? boundHost ?? defaults?.hostName
         tls = listeners.contains(where: \.isEncrypted) ? try properties.serverTLS() : nil
-        allowedOrigins = properties.list("access.control.allow.origin")
-        allowedMethods = properties["access.control.allow.methods"] ?? "GET,POST,HEAD"
+        allowedHosts = properties.list("allowed.hosts") + (defaults?.advertisedHosts ?? [])
+        allowedHostsSetting = properties.prefix + "allowed.hosts"
+        crossOrigin = OriginPolicy.CrossOriginRules(
+            origins: properties.list("access.control.allow.origin"),
+            methods: properties["access.control.allow.methods"] ?? "")
         service = ServiceConfiguration(client: client, election: try Self.election(properties))
         service.settings = try Self.settings(properties)
         service.forwardingTLS = tls ?? TLSSettings()
@@ -81,6 +87,14 @@ public struct RegistryConfiguration: Sendable {
         service.requiresReplicationFactor = defaults != nil
         let settings = properties.section("kafkastore.topic.config.")
         for name in settings.keys { service.topicSettings[name] = settings[name] }
+    }
+
+    /// Returns the checks of `Host` and `Origin` for a listener. This method may wait for the name server.
+    func originPolicy(of listener: Listener) -> OriginPolicy {
+        OriginPolicy(
+            for: .programs, boundHost: listener.host,
+            allowedHosts: allowedHosts + [hostName ?? LocalHost.canonicalName],
+            settingName: allowedHostsSetting, crossOrigin: crossOrigin)
     }
 
     private static func listeners(_ properties: RegistryProperties) throws(ClientSetupError)

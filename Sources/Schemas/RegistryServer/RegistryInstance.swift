@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Client
 public import ClientSetup
+internal import HTTPAccess
 internal import HTTPClient
 internal import HTTPRouting
 internal import HTTPServer
@@ -107,42 +108,15 @@ public final class RegistryInstance: Sendable {
                         onRejected: {
                             log.write(.warn, "requestRejected", peer: $0, ["cause": $1])
                         },
-                        handler: allowingOrigins(of: configuration, handler)))
+                        handler: configuration.originPolicy(of: listener).protecting(
+                            handler, audit: RegistryService.auditLog(writingTo: log),
+                            render: { RegistryService.response(to: $0) })))
             } catch {
                 for server in servers { server.stop() }
                 throw ClientSetupError(error.description)
             }
         }
         return servers
-    }
-
-    /// Responds to OPTIONS requests, and adds the CORS headers for the configured origins.
-    private static func allowingOrigins(
-        of configuration: RegistryConfiguration, _ handler: @escaping HTTPHandler
-    ) -> HTTPHandler {
-        {
-            [origins = configuration.allowedOrigins, methods = configuration.allowedMethods]
-            request, respond in
-            let origin = origins.isEmpty ? nil : request.header("Origin")
-            let headers =
-                origin.flatMap { origins.contains($0) || origins.contains("*") ? $0 : nil }.map {
-                    [
-                        HTTPHeaderField("Access-Control-Allow-Origin", $0),
-                        HTTPHeaderField("Vary", "Origin"),
-                        HTTPHeaderField("Access-Control-Allow-Methods", methods),
-                        HTTPHeaderField(
-                            "Access-Control-Allow-Headers",
-                            "Accept,Authorization,Content-Type,X-Requested-With"),
-                    ]
-                } ?? []
-            guard request.method != "OPTIONS" else {
-                return respond(HTTPResponse(status: 200, headers: headers))
-            }
-            handler(request) {
-                respond(
-                    HTTPResponse(status: $0.status, headers: $0.headers + headers, body: $0.body))
-            }
-        }
     }
 }
 

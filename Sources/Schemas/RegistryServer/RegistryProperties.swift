@@ -15,7 +15,7 @@ struct RegistryProperties {
         "schema.search.max.limit", "mode.mutability", "kafkastore.topic",
         "kafkastore.topic.replication.factor", "kafkagroup.session.timeout.ms",
         "kafkagroup.heartbeat.interval.ms", "access.control.allow.origin",
-        "access.control.allow.methods",
+        "access.control.allow.methods", "allowed.hosts",
         "kafkastore.bootstrap.servers", "kafkastore.security.protocol", "authentication.method",
         "authentication.bootstrap.servers", "authentication.security.protocol",
         "authentication.sasl.mechanisms", "authentication.roles", "config.providers",

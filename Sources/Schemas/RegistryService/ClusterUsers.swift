@@ -1,5 +1,6 @@
 internal import Client
 internal import CompactedTopics
+internal import HTTPAccess
 internal import Model
 internal import Ports
 internal import RegistryCore
@@ -12,12 +13,9 @@ internal import WireMessages
 /// The registry connects to a broker with the client's credentials and requests the client's permissions over that
 /// connection. The broker therefore applies its own users, ACLs and super users.
 final class ClusterUsers {
-    private struct Credentials: Hashable {
-        let user: Identifier
-        let password: Identifier
-    }
-
-    typealias Completion = (Result<UserSession, RegistryError>) -> Void
+    typealias Credentials = BasicAuthenticator.Credentials
+    typealias Verdict = BasicAuthenticator.Verdict<UserSession>
+    typealias Completion = (Verdict) -> Void
 
     /// The time for which a password is accepted without a new login.
     private static let sessionLifetime = Duration.seconds(30)
@@ -33,31 +31,32 @@ final class ClusterUsers {
         (self.logins, self.runtime) = (logins, runtime)
     }
 
-    func authenticate(_ basic: (user: String, password: String)?, then: @escaping Completion) {
-        guard let basic, !basic.user.isEmpty, !basic.password.isEmpty else {
-            return then(.failure(Self.unauthorized))
+    /// Verifies a password. Concurrent calls with the same credentials share one login.
+    func verify(_ credentials: Credentials, then: @escaping Completion) {
+        guard !credentials.user.isEmpty, !credentials.password.isEmpty else {
+            return then(.rejected)
         }
-        let credentials = Credentials(
-            user: Identifier(basic.user), password: Identifier(basic.password))
-        if let session = sessions[credentials], session.isUsable { return then(.success(session)) }
+        if let session = sessions[credentials], session.isUsable { return then(.accepted(session)) }
         guard pending[credentials] != nil || pending.count < Self.pendingLoginsMax else {
+            // The correct password could have matched a session above, so this attempt was a guess.
             return then(
-                .failure(
-                    RegistryError(.unavailable, "Too many logins are in progress. Retry later.")))
+                .unavailable(
+                    cause: "Too many logins are in progress. Retry later.", countsAsFailure: true))
         }
         pending[credentials, default: []].append(then)
-        if pending[credentials]?.count == 1 { logIn(credentials, attempt: 0, failure: nil) }
+        if pending[credentials]?.count == 1 { logIn(credentials, errors: []) }
     }
 
-    private static let unauthorized = RegistryError(
-        .unauthorized,
-        "Unauthorized. Send the name and the password of a cluster user with HTTP Basic authentication."
-    )
-
-    /// - Parameter failure: The error of an earlier attempt that did not reach a verdict on the password.
-    private func logIn(_ credentials: Credentials, attempt: Int, failure: RegistryError?) {
+    /// - Parameter errors: The error of each entry of `logins` that has been tried.
+    private func logIn(_ credentials: Credentials, errors: [RegistryError]) {
+        let attempt = errors.count
         guard attempt < logins.count else {
-            return finish(credentials, .failure(failure ?? Self.unauthorized))
+            guard let outage = errors.last(where: { $0.code != .unauthorized }) else {
+                return finish(credentials, .rejected)
+            }
+            let wasRejected = errors.contains { $0.code == .unauthorized }
+            return finish(
+                credentials, .unavailable(cause: outage.description, countsAsFailure: wasRejected))
         }
         var client = logins[attempt].client
         let (user, password) = (credentials.user.text, credentials.password.text)
@@ -70,9 +69,7 @@ final class ClusterUsers {
         session.loadPermissions(of: []) { [self] result in
             guard case .failure(let error) = result else { return add(session, for: credentials) }
             session.close()
-            logIn(
-                credentials, attempt: attempt + 1,
-                failure: error.code == .unauthorized ? failure : error)
+            logIn(credentials, errors: errors + [error])
         }
     }
 
@@ -89,11 +86,11 @@ final class ClusterUsers {
             // Requests that have started may still need the connection.
             loop.scheduleTimer(at: loop.now + Self.sessionLifetime) { session.close() }
         }
-        finish(credentials, .success(session))
+        finish(credentials, .accepted(session))
     }
 
-    private func finish(_ credentials: Credentials, _ result: Result<UserSession, RegistryError>) {
-        for completion in pending.removeValue(forKey: credentials) ?? [] { completion(result) }
+    private func finish(_ credentials: Credentials, _ verdict: Verdict) {
+        for completion in pending.removeValue(forKey: credentials) ?? [] { completion(verdict) }
     }
 }
 

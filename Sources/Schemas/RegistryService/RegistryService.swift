@@ -1,5 +1,6 @@
 internal import Bytes
 public import Client
+public import HTTPAccess
 public import HTTPRouting
 internal import Model
 public import Ports
@@ -23,6 +24,8 @@ public final class RegistryService {
     let runtime: ClientRuntime
     let http: any HTTPTransport
     let log: Log
+    private let audit: AuditLog
+    private let authenticator: BasicAuthenticator
     private let metrics: Metrics
     private let offload: Offload
     private let subjectCount: Gauge
@@ -46,6 +49,8 @@ public final class RegistryService {
             configuration, store, runtime, http
         )
         (log, metrics, self.offload) = (telemetry.log, telemetry.metrics, offload)
+        audit = Self.auditLog(writingTo: telemetry.log)
+        authenticator = BasicAuthenticator(realm: "SchemaRegistry", audit: audit)
         subjectCount = metrics.gauge(MetricCatalog.registrySubjects)
     }
 
@@ -84,37 +89,77 @@ public final class RegistryService {
         }
     }
 
+    /// Returns the registry's audit log.
+    public static func auditLog(writingTo log: Log) -> AuditLog {
+        AuditLog(log, service: "registry")
+    }
+
+    /// Returns the response to a rejected request, in the registry's error format.
+    public static func response(to rejection: HTTPRejection) -> HTTPResponse {
+        let code: RegistryError.Code =
+            switch rejection.reason {
+            case .foreignHost, .foreignOrigin: .forbidden
+            case .unauthenticated: .unauthorized
+            case .tooManyFailedLogins: .tooManyRequests
+            case .unavailable: .unavailable
+            }
+        var response = HTTPResponse(
+            status: rejection.status, text: RegistryError(code, rejection.message).body,
+            contentType: "application/vnd.schemaregistry.v1+json")
+        response.headers += rejection.headers
+        return response
+    }
+
     /// Handles a request of the REST API. `respond` is called exactly once.
     public func handle(_ http: HTTPRequest, respond: @escaping (HTTPResponse) -> Void) {
-        let send = { [self] (status: Int, body: SharedBytes) in
-            var headers = [HTTPHeaderField("Content-Type", RegistryRequest.responseType(for: http))]
-            if status == 401 {
-                headers.append(
-                    HTTPHeaderField("WWW-Authenticate", "Basic realm=\"SchemaRegistry\""))
-            }
-            if status >= 500 || status == 401 || status == 403 {
+        let send = { [self] (response: HTTPResponse) in
+            if response.status >= 500 {
                 log.write(
                     .warn, "requestFailed", peer: http.peer,
-                    ["path": http.target, "response": body.utf8 ?? ""])
+                    ["path": http.target, "response": response.bytes?.utf8 ?? ""])
             }
-            count(status)
-            respond(HTTPResponse(status: status, headers: headers, body: .bytes(body)))
+            count(response.status)
+            respond(response)
         }
         let request: RegistryRequest
         do { request = try RegistryRequest(http) } catch {
-            return send(error.code.status, SharedBytes(utf8: error.body))
+            return send(Self.response(to: http, error.code.status, SharedBytes(utf8: error.body)))
         }
-        let pending = PendingRequest(
-            request, timeout: configuration.requestTimeout, on: loop, respond: send)
-        guard !configuration.logins.isEmpty, !request.isProbe else { return begin(pending) }
-        users.authenticate(http.basicCredentials) { [self] result in
+        guard !configuration.logins.isEmpty, !request.isProbe else {
+            return begin(makePending(request, of: nil, send))
+        }
+        authenticator.authenticate(http, now: loop.now, verify: users.verify) { [self] result in
             switch result {
-            case .failure(let error): pending.fail(error)
-            case .success(let session):
-                (pending.session, pending.permissions) = (session, session.recentPermissions)
+            case .failure(let rejection): send(Self.response(to: rejection))
+            case .success(let login):
+                let pending = makePending(request, of: login.user, send)
+                (pending.session, pending.permissions) = (
+                    login.session, login.session.recentPermissions
+                )
                 begin(pending)
             }
         }
+    }
+
+    /// Starts the timeout of a request. A change and a denied request are written to the audit log when they end.
+    private func makePending(
+        _ request: RegistryRequest, of user: Identifier?, _ send: @escaping (HTTPResponse) -> Void
+    ) -> PendingRequest {
+        PendingRequest(request, timeout: configuration.requestTimeout, on: loop) {
+            [audit] status, body in
+            let response = Self.response(to: request.http, status, body)
+            if request.isChange || status == 403 {
+                audit.action(request.http, by: user, response: response)
+            }
+            send(response)
+        }
+    }
+
+    private static func response(to request: HTTPRequest, _ status: Int, _ body: SharedBytes)
+        -> HTTPResponse
+    {
+        let type = HTTPHeaderField("Content-Type", RegistryRequest.responseType(for: request))
+        return HTTPResponse(status: status, headers: [type], body: .bytes(body))
     }
 
     /// Decides a request, after a short wait for the latest records. A look-up by ID waits only if the ID is unknown.

@@ -6,7 +6,6 @@ internal import KafkaAPIs
 internal import LogManager
 internal import Metadata
 internal import Model
-internal import NodeMetrics
 public import Ports
 internal import Replicas
 internal import Replication
@@ -30,6 +29,8 @@ public final class BrokerServer: Sendable {
     private let logMaintenance: LoopBound<LogMaintenanceScheduler>
     private let socketServer: SocketServer
     let metricsListener: MetricsServer?
+    /// The server on `metrics.listener`. `metricsListener` is the server on `http.listener`.
+    private let dedicatedMetricsListener: MetricsServer?
 
     /// Loads the keys, certificates, keytabs and principal mapping rules as `start` does, and discards them.
     ///
@@ -96,11 +97,15 @@ public final class BrokerServer: Sendable {
         let socketServer = SocketServer(node: node, shards: shards, controllerShard: listenerShard)
         self.socketServer = socketServer
         var metricsListener: MetricsServer?
+        var dedicatedMetricsListener: MetricsServer?
         let storage: NodeStorage
         let controlPlane: ControlPlane
         do throws(StartError) {
             try socketServer.start()
-            metricsListener = try Self.listenForMetrics(node, shards, brokerStorage)
+            let collectors = MetricsEndpoint.Collectors(
+                node, shards, brokerStorage, on: node.httpLoop)
+            metricsListener = try Self.listenForMetrics(node, collectors, brokerStorage)
+            dedicatedMetricsListener = try MetricsServer.dedicated(node, collectors, brokerStorage)
             storage = try NodeStorage.open(
                 checked, world: node.world, log: node.logging.log("storage"))
             controlPlane = try Self.makeControlPlane(
@@ -109,9 +114,11 @@ public final class BrokerServer: Sendable {
         } catch {
             socketServer.stop()
             metricsListener?.close()
+            dedicatedMetricsListener?.close()
             throw error
         }
         self.metricsListener = metricsListener
+        self.dedicatedMetricsListener = dedicatedMetricsListener
         controlPlane.publisher.dynamicConfigs.listeners = socketServer
         cluster = LoopBound(controlPlane, on: node.world.metadataLoop)
         logMaintenance = LoopBound(
@@ -265,17 +272,16 @@ public final class BrokerServer: Sendable {
 
     /// Starts the metrics listener. If the default address is in use, the node logs a warning and runs without it.
     private static func listenForMetrics(
-        _ node: Node, _ shards: [LoopBound<Shard>], _ storage: BrokerStorage
+        _ node: Node, _ collectors: MetricsEndpoint.Collectors, _ storage: BrokerStorage
     ) throws(StartError) -> MetricsServer? {
         guard let address = node.configuration.httpListener else { return nil }
-        let loop = node.world.httpLoop ?? node.world.dataLoops[0]
-        let collector = MetricsCollector(node: node, shards: shards, storage: storage, on: loop)
+        let metrics = MetricsEndpoint(node, collectors, boundHost: address.host, isDedicated: false)
         do throws(NetworkError) {
             return try MetricsServer(
                 host: address.host, port: address.port,
-                on: loop,
+                on: node.httpLoop,
                 transport: node.world.transport,
-                source: .of(node, storage, LoopBound(collector, on: loop)))
+                source: .of(node, storage, metrics))
         } catch {
             let isDefault = node.configuration.settings.fromFile["http.listener"] == nil
             guard isDefault, error.kind == .addressInUse else {
@@ -298,12 +304,15 @@ public final class BrokerServer: Sendable {
     public func stop(_ done: @escaping @Sendable () -> Void) {
         let logMaintenance = logMaintenance
         let (socketServer, metricsListener) = (socketServer, metricsListener)
+        let (dedicatedMetricsListener, denials) = (dedicatedMetricsListener, node.denials)
         node.log.info("stopping", ["node": node.configuration.nodeID.rawValue])
         cluster.post { controlPlane in
             let epoch = controlPlane.lifecycle?.epoch ?? .none
             controlPlane.shutDown {
                 socketServer.stop()
                 metricsListener?.close()
+                dedicatedMetricsListener?.close()
+                denials?.endInterval()
                 logMaintenance.take().closeLogs(epoch: epoch, done)
             }
         }

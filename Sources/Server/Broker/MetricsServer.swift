@@ -3,7 +3,6 @@ internal import Configuration
 internal import HTTPRouting
 internal import LogManager
 internal import Model
-internal import NodeMetrics
 internal import Ports
 internal import ServerCore
 
@@ -33,7 +32,7 @@ final class MetricsServer: Sendable {
         let readinessProblem: @Sendable (Instant) -> String?
         /// Returns the reason why the node needs a restart, or nil if it is healthy or will recover by itself.
         let livenessProblem: @Sendable (Instant) -> String?
-        let metrics: LoopBound<MetricsCollector>
+        let metrics: MetricsEndpoint
     }
 
     private let listener: any Listener
@@ -94,12 +93,7 @@ private final class ProbeResponder {
             send(HTTPResponse(problem == nil ? 200 : 503, problem ?? success))
         }
         switch request.segments {
-        case ["metrics"]:
-            source.metrics.take().scrape {
-                let type = HTTPHeaderField(
-                    "Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-                send(HTTPResponse(status: 200, headers: [type], body: .bytes($0)))
-            }
+        case ["metrics"]: source.metrics.respond(to: request, send)
         case ["ready"]: probe(source.readinessProblem(loop.now), "ready")
         case ["live"]: probe(source.livenessProblem(loop.now), "live")
         case [] where handOff != nil:
@@ -182,7 +176,7 @@ private final class MetricsConnection: ConnectionHandler {
 
 extension MetricsServer.ResponseProviders {
     /// Returns the response providers that report the health and metrics of `node`.
-    static func of(_ node: Node, _ storage: BrokerStorage, _ metrics: LoopBound<MetricsCollector>)
+    static func of(_ node: Node, _ storage: BrokerStorage, _ metrics: MetricsEndpoint)
         -> MetricsServer.ResponseProviders
     {
         let storageFailure: @Sendable () -> String? = {

@@ -17,9 +17,11 @@ internal import WireMessages
 ///
 /// - Martlet's own client resolves unknown outcomes itself. The broker reports one by closing the connection instead of
 ///   relaying the conflict. It also closes the connection instead of resending CreateDelegationToken, which would
-///   create a second token.
+///   create a second token if the controller is Kafka's.
 /// - Every other client gets Kafka's behaviour: the broker resends every request and relays the response. Applications
 ///   commonly treat "already exists" as success, but a disconnect as failure.
+///
+/// CreateDelegationToken carries a `ForwardingID`, from which a Martlet controller recognizes a resent request.
 package final class ForwardingManager {
     /// The maximum number of forwarded requests in flight. The broker closes the connection of any further request.
     static let inFlightMax = 1_000
@@ -30,6 +32,8 @@ package final class ForwardingManager {
         let context: RequestContext
         let deadline: Instant
         let isFromMartletClient: Bool
+        /// The ID of a request that must not execute twice, or nil for all other requests.
+        let id: ForwardingID?
         /// True if an earlier attempt may have reached the controller.
         var mayHaveExecuted = false
 
@@ -59,10 +63,13 @@ package final class ForwardingManager {
         }
         inFlight += 1
         let timeout = Duration.milliseconds(node.configuration.settings.int("request.timeout.ms"))
+        let id =
+            context.header.apiKey == .createDelegationToken
+            ? ForwardingID(UUID.random { node.world.entropy.next() }) : nil
         attempt(
             ForwardedRequest(
                 context: context, deadline: loop.now + timeout,
-                isFromMartletClient: software?.name == PeerAPIVersions.softwareName))
+                isFromMartletClient: software?.name == PeerAPIVersions.softwareName, id: id))
     }
 
     private func attempt(_ forwarded: ForwardedRequest) {
@@ -84,6 +91,7 @@ package final class ForwardingManager {
             return
         }
         request.clientHostAddress = context.peerAddress
+        if let id = forwarded.id { request.unknownTaggedFields = [id.field] }
         channel.send(request, versions: 0...0, timeout: left) { [weak self] result in
             self?.handleResponse(result, to: forwarded)
         }
@@ -94,6 +102,11 @@ package final class ForwardingManager {
     ) {
         let context = forwarded.context
         switch result {
+        case .success(let response)
+        where response.errorCode == .notController && forwarded.id != nil
+            && !forwarded.isFromMartletClient:
+            // A retry by the client would have a new ID, and could therefore create a second token.
+            retry(forwarded)
         case .success(let response) where Self.hasResponseToRelay(response):
             guard let data = response.responseData,
                 !(forwarded.reportsUnknownOutcome && Self.reportsConflict(data, to: context.header))

@@ -17,8 +17,16 @@ internal import Telemetry
 package final class MetricsCollector {
     /// The time for which a scrape waits for the data loops.
     static let shardTimeout = Duration.seconds(1)
+    /// The labels whose values contain no name that a client has chosen. A page without names has only these labels.
+    private static let labelsWithoutNames: Set = [
+        "acktype", "address", "clientId", "clusterId", "current_state", "dir", "direction",
+        "directory", "fetcherType", "id", "limit", "listener", "logDirectory", "protocol", "reason",
+        "request", "state", "status", "threadNum", "version",
+    ]
 
     private let node: Node
+    /// Whether the page has the series with names of topics, groups, users and clients (decision 0162).
+    private let includesNames: Bool
     private let shards: [LoopBound<Shard>]
     private let loop: any EventLoop
     private let partitionEnds: PartitionEndClient
@@ -31,9 +39,11 @@ package final class MetricsCollector {
     private var cache = ScrapeCache()
 
     package init(
-        node: Node, shards: [LoopBound<Shard>], storage: BrokerStorage, on loop: any EventLoop
+        node: Node, shards: [LoopBound<Shard>], storage: BrokerStorage, on loop: any EventLoop,
+        includesNames: Bool = true
     ) {
         self.node = node
+        self.includesNames = includesNames
         self.shards = shards
         self.loop = loop
         partitionEnds = PartitionEndClient(node: node, shards: shards, on: loop)
@@ -83,7 +93,7 @@ package final class MetricsCollector {
             nodeID: node.configuration.nodeID, image: image, replicas: replicas,
             hasCurrentMetadata: isCurrent
         ).samples(limit: limits.partitions, listener: node.configuration.interBrokerListener)
-        guard isCurrent, limits.consumerLag > 0 else { return done(partitions) }
+        guard includesNames, isCurrent, limits.consumerLag > 0 else { return done(partitions) }
         let lag = ConsumerLagSeries(
             snapshots.flatMap(\.groups), image: image, limit: limits.consumerLag)
         partitionEnds.lookUp(lag.committedOffsets, in: image, replicas: replicas) { [loop] ends in
@@ -110,7 +120,14 @@ package final class MetricsCollector {
         samples.append(MetricSample(MetricCatalog.brokerState, [], Int64(node.state.rawValue)))
         samples.append(MetricSample(MetricCatalog.clusterID, [node.clusterID], 1))
         samples += node.processStats()?.samples ?? []
-        samples += node.clientTelemetry.samples(at: now)
-        return PrometheusEncoder.render(samples + diskSpace.samples + collected)
+        samples += diskSpace.samples + collected
+        guard !includesNames else {
+            return PrometheusEncoder.render(samples + node.clientTelemetry.samples(at: now))
+        }
+        return PrometheusEncoder.render(
+            samples.filter {
+                $0.metric.labels.prefix($0.labels.count).allSatisfy(
+                    Self.labelsWithoutNames.contains)
+            })
     }
 }

@@ -31,6 +31,8 @@ public final class RequestContext: Sendable {
     package let principal: Identifier
     /// True if the client authenticated with a delegation token. Such a client may not use the token APIs (KIP-48).
     package let isTokenAuthenticated: Bool
+    /// The ID with which a broker has forwarded the request, if the broker has sent an ID.
+    package let forwardingID: ForwardingID?
     /// The request's `request_percentage` accounting, or nil if the client has no such quota.
     package let quota: RequestQuota?
     private let origin: Origin
@@ -51,7 +53,7 @@ public final class RequestContext: Sendable {
     package init(
         header: RequestHeader, body: SharedBytes, frame: SharedBytes, listener: ListenerContext,
         peer: String, principal: Identifier = AclBinding.anonymous,
-        isTokenAuthenticated: Bool = false,
+        isTokenAuthenticated: Bool = false, forwardingID: ForwardingID? = nil,
         receivedAt: Instant, origin: Origin,
         onRedirect: (@Sendable (SharedBytes?) -> Void)? = nil, budget: RequestBudget? = nil,
         responseBudget: ResponseBudget? = nil, reservation: ResponseReservation? = nil,
@@ -62,6 +64,7 @@ public final class RequestContext: Sendable {
         self.reservation = reservation
         self.principal = principal
         self.isTokenAuthenticated = isTokenAuthenticated
+        self.forwardingID = forwardingID
         responseFilter = nil
         self.onRedirect = onRedirect
         self.budget = budget
@@ -84,6 +87,7 @@ public final class RequestContext: Sendable {
         peer = original.peer
         principal = original.principal
         isTokenAuthenticated = original.isTokenAuthenticated
+        forwardingID = original.forwardingID
         receivedAt = original.receivedAt
         origin = original.origin
         onRedirect = original.onRedirect

@@ -37,11 +37,19 @@ extension Controller {
     /// keeps all of them in memory.
     static let tokensOfRequesterMax = 10_000
 
-    /// Creates a delegation token, which expires unless it is renewed in time.
+    /// Creates a delegation token, which expires unless it is renewed in time. If the token exists, the request
+    /// is a retry, and the result is the existing token.
     public func createToken(
         _ token: NewDelegationToken, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<DelegationTokenRecord> {
         try requireTokens()
+        if let existing = image.delegationToken(token.id) {
+            guard existing.owner == token.owner, existing.requester == token.requester else {
+                throw ControllerError(.invalidRequest, "The token ID belongs to another token")
+            }
+            // The record is written again, so that the response waits until the token is committed.
+            return ControllerResult([.delegationToken(existing)], existing)
+        }
         let names = [token.owner, token.requester] + token.renewers
         guard names.reduce(0, { $0 + $1.utf8.count }) <= Self.tokenNamesMax else {
             throw ControllerError(.policyViolation, "The token has too many renewers")

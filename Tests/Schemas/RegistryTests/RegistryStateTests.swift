@@ -97,6 +97,42 @@ struct RegistryStateTests {
         #expect([9, 10].map { election.writerURL(at: .zero + .seconds($0)) } == ["b", nil])
     }
 
+    @Test(arguments: [nil, #"{"maxId":2147483647}"#, #"{"maxId":1}"#, "corrupt"])
+    func `the next change rewrites a highest ID that a forged record has replaced`(value: String?)
+        throws
+    {
+        var store = SchemaStore()
+        let genuine = RegistryRecord.highestID(context: ".", 7).encoded
+        try store.replay(ReplayableRecord(key: genuine.key, value: genuine.value))
+        let forged = ReplayableRecord(key: genuine.key, value: value.map { SharedBytes(utf8: $0) })
+        _ = Result { try store.replay(forged) }
+        guard case .write(let records, _) = try decide("PUT", "/config", "{}", in: store) else {
+            Issue.record("The request has written no records.")
+            return
+        }
+        #expect(records.first == genuine)
+        #expect(store.nextID(in: ".") == 8)
+    }
+
+    @Test func `the ID counter passes its jump limit one ID at a time and skips imported IDs`()
+        throws
+    {
+        var store = SchemaStore()
+        func add(_ id: Int32) throws {
+            let key = #"{"keytype":"SCHEMA","subject":"s\#(id)","version":1}"#
+            let value = #"{"id":\#(id),"schema":"\#(id)"}"#
+            try store.replay(
+                ReplayableRecord(key: SharedBytes(utf8: key), value: SharedBytes(utf8: value)))
+        }
+        let limit = SchemaStore.counterJumpMax
+        try add(limit + 2)
+        #expect(store.nextID(in: ".") == 1)
+        try add(limit)
+        #expect(store.nextID(in: ".") == limit + 1)
+        try add(limit + 1)
+        #expect(store.nextID(in: ".") == limit + 3)
+    }
+
     /// Random requests run against one store. A second store replays only what compaction would retain.
     @Test(arguments: UInt64(1)...5)
     func `compaction changes neither the state nor the highest ID`(seed: UInt64) throws {

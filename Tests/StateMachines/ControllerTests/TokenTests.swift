@@ -34,6 +34,13 @@ struct TokenTests {
         return cluster.applyResult(try cluster.controller.createToken(token, at: now))
     }
 
+    @Test func `a retried request returns the existing token only to the same requester`() throws {
+        var cluster = cluster()
+        let first = try issue("t", in: &cluster)
+        #expect(try issue("t", in: &cluster, at: 2_000) == first)
+        #expect(throws: ControllerError.self) { try issue("t", in: &cluster, by: "User:eve") }
+    }
+
     @Test func `renewals extend a delegation token only up to its maximum lifetime`() throws {
         var cluster = cluster()
         let token = try issue("t", in: &cluster)

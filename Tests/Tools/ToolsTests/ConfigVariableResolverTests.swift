@@ -20,7 +20,7 @@ struct ConfigVariableResolverTests {
     }
 
     @Test func `EnvVarConfigProvider resolves only variables that match its allowlist`() throws {
-        let limit = "config.providers.p.param.allowlist.pattern=^KAFKA_"
+        let limit = "config.providers.p.param.allowlist.pattern=KAFKA_.*"
         #expect(try value("${p:KAFKA_A}", "EnvVarConfigProvider") == "one")
         #expect(try value("${p:SECRET}", "EnvVarConfigProvider") == "two")
         #expect(try value("${p:KAFKA_A}", "EnvVarConfigProvider", limit: limit) == "one")
@@ -28,6 +28,16 @@ struct ConfigVariableResolverTests {
             #expect(throws: ConfigError.self) {
                 try value(text, "EnvVarConfigProvider", limit: limit)
             }
+        }
+    }
+
+    @Test(arguments: ["KAFKA_", "^KAFKA_", "AFKA_A", "KAFKA|_A"])
+    func `an allowlist pattern that matches only a part of a variable's name does not allow it`(
+        pattern: String
+    ) {
+        let limit = "config.providers.p.param.allowlist.pattern=\(pattern)"
+        #expect(throws: ConfigError.self) {
+            try value("${p:KAFKA_A}", "EnvVarConfigProvider", limit: limit)
         }
     }
 

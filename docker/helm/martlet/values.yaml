@@ -78,6 +78,9 @@ external:
 
 console:
   enabled: true
+  # auto, true or false. If false, the console listens on the pod's loopback address, where only `kubectl port-forward`
+  # reaches it. With auto, the console is exposed only if sasl.enabled is true, because users must then log in.
+  expose: auto
   # auto, true or false. With auto, the console may change the cluster only if sasl.enabled is true.
   allowWrites: auto
   # Host names at which browsers reach the console, such as that of an Ingress.
@@ -86,6 +89,24 @@ console:
 schemaRegistry:
   # Serves the schema registry on port 8081 of every broker.
   enabled: false
+  # Host names at which browsers reach the registry, in addition to the names of the Service.
+  allowedHosts: []
+
+# Each list has entries of a NetworkPolicy's `from`. An empty list admits nobody.
+networkPolicy:
+  # Creates a NetworkPolicy. It has an effect only if the cluster's network plug-in enforces such policies.
+  enabled: true
+  # The sources that may use the client listener and the schema registry. The default is the release's namespace.
+  clients:
+    - podSelector: {}
+  # The sources that may use an exposed console, such as an Ingress controller.
+  console: []
+  # The sources that may scrape the metrics, which contain the names of topics, groups and users.
+  metrics:
+    - namespaceSelector: {}
+      podSelector:
+        matchExpressions:
+          - {key: app.kubernetes.io/name, operator: In, values: [prometheus, prometheus-agent]}
 
 balancer:
   # Moves replicas to new brokers, and rebuilds those of a broker that stays dead.

@@ -63,7 +63,13 @@ struct ConnectorValidation {
         }
         let own = values.withPrefix(prefix)
         for problem in definition.validate(own) {
-            let found = ConfigProblem(prefix + problem.name, problem.message)
+            var message = problem.message
+            // The masking of secrets skips short values.
+            if let value = own[problem.name], value != raw[prefix + problem.name] {
+                message = message.replacing(
+                    "Invalid value \(value) ", with: "Invalid value \(Password.mask) ")
+            }
+            let found = ConfigProblem(prefix + problem.name, message)
             if !problems.contains(found) { problems.append(found) }
         }
         // A failure repeats the problems above.
@@ -88,6 +94,32 @@ struct ConnectorValidation {
 
     private mutating func checkTransforms(_ config: Config) {
         let predicates = config[ConnectorSetting.predicates]
+        for (list, aliases) in [
+            ("transforms", config[ConnectorSetting.transforms]), ("predicates", predicates),
+        ] {
+            let written = Set((raw[list] ?? "").split(separator: ",").map(\.trimmedAsInJava))
+            for alias in aliases {
+                guard raw[list] != values[list], !written.contains(alias) else {
+                    checkAlias(alias, in: list, predicates: predicates)
+                    continue
+                }
+                // The names of the alias's settings and of their group would reveal the provided value.
+                var hidden = self
+                hidden.problems = []
+                hidden.checkAlias(alias, in: list, predicates: predicates)
+                let problem = ConfigProblem(
+                    list,
+                    "The settings of an alias from a config provider are missing or invalid. "
+                        + "To see the errors, write the alias itself in \(list).")
+                if !hidden.problems.isEmpty, !problems.contains(problem) {
+                    problems.append(problem)
+                }
+            }
+        }
+    }
+
+    /// Checks the settings of one entry of `transforms` or `predicates`.
+    private mutating func checkAlias(_ alias: String, in list: String, predicates: [String]) {
         let type = ConfigKey.className("type", "The plug-in's class name.")
         let condition: ConfigDefinition = [
             ConfigKey.string(
@@ -97,33 +129,26 @@ struct ConnectorValidation {
             .optional(),
             ConfigKey.boolean("negate", default: false, "Whether the predicate is negated."),
         ]
-        let aliases =
-            config[ConnectorSetting.transforms].map { ($0, true) } + predicates.map { ($0, false) }
-        for (alias, isTransform) in aliases {
-            let prefix = "\(isTransform ? "transforms" : "predicates").\(alias)."
-            let group = "\(isTransform ? "Transforms" : "Predicates"): \(alias)"
-            guard
-                let own = check(
-                    [type] + (isTransform ? condition : []), prefix: prefix, group: group)
-            else { continue }
-            if isTransform, own.properties["negate"] != nil, own.properties["predicate"] == nil {
-                problems.append(
-                    ConfigProblem(
-                        prefix + "negate",
-                        "There is no predicate to negate. Set \(prefix)predicate."))
+        let (prefix, isTransform) = ("\(list).\(alias).", list == "transforms")
+        let group = "\(isTransform ? "Transforms" : "Predicates"): \(alias)"
+        guard let own = check([type] + (isTransform ? condition : []), prefix: prefix, group: group)
+        else { return }
+        if isTransform, own.properties["negate"] != nil, own.properties["predicate"] == nil {
+            problems.append(
+                ConfigProblem(
+                    prefix + "negate", "There is no predicate to negate. Set \(prefix)predicate."))
+        }
+        attempt(prefix + "type") {
+            let plugins = $0.worker.plugins
+            let plugin = try plugins.plugin(
+                named: own[type], kinds: [isTransform ? .transformation : .predicate])
+            guard $0.check(plugin.descriptor.config, prefix: prefix, group: group) != nil else {
+                return
             }
-            attempt(prefix + "type") {
-                let plugins = $0.worker.plugins
-                let plugin = try plugins.plugin(
-                    named: own[type], kinds: [isTransform ? .transformation : .predicate])
-                guard $0.check(plugin.descriptor.config, prefix: prefix, group: group) != nil else {
-                    return
-                }
-                if isTransform {
-                    _ = try plugins.makeTransformation(own[type], properties: own.properties)
-                } else {
-                    _ = try plugins.makePredicate(own[type], properties: own.properties)
-                }
+            if isTransform {
+                _ = try plugins.makeTransformation(own[type], properties: own.properties)
+            } else {
+                _ = try plugins.makePredicate(own[type], properties: own.properties)
             }
         }
     }

@@ -15,6 +15,12 @@ extension RESTAPI {
 
     func listOffsets(_ call: Call) throws -> HTTPResponse {
         let services = try services(for: connector(call.name))
+        do { return try offsets(services) } catch let error as ConnectError {
+            throw error.masking(services.secrets)
+        }
+    }
+
+    private func offsets(_ services: PluginServices) throws -> HTTPResponse {
         var pairs: [(partition: JSONValue, offset: JSONValue)] = []
         if services.setup.plugin.kind == .sink {
             pairs = try sinkOffsets(services).sorted { $0.key < $1.key }.map {

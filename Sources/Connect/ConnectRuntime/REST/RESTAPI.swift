@@ -163,9 +163,7 @@ extension ClusterConfigState {
 
 extension RESTAPI.Call {
     func body() throws(RequestError) -> JSONValue {
-        // A web page can send a body without a type to any site, but a JSON body only after a CORS preflight.
-        let assumed = request.header("Origin") == nil ? "application/json" : ""
-        let type = request.header("Content-Type")?.lowercased() ?? assumed
+        let type = request.header("Content-Type")?.lowercased() ?? "application/json"
         guard type.hasPrefix("application/json") else {
             throw RequestError(415, "The Content-Type must be application/json.")
         }

@@ -4,6 +4,7 @@ internal import Configuration
 internal import ConnectAPI
 internal import ConnectCore
 internal import Cryptography
+internal import HTTPAccess
 internal import Model
 internal import Platform
 internal import TextFormats
@@ -29,9 +30,14 @@ struct RESTCredentials: Sendable {
         }
     }
 
-    func accepts(user: String, password: String) -> Bool {
-        guard let expected = passwords[user] else { return false }
-        return SharedBytes(utf8: expected).constantTimeEquals(SharedBytes(utf8: password))
+    func verify(_ credentials: BasicAuthenticator.Credentials) -> BasicAuthenticator.Verdict<Void> {
+        // Swift treats other Unicode forms of a name as equal, but the throttle would count each form separately.
+        guard let index = passwords.index(forKey: credentials.user.text),
+            Identifier(passwords[index].key) == credentials.user,
+            SharedBytes(utf8: passwords[index].value).constantTimeEquals(
+                SharedBytes(utf8: credentials.password.text))
+        else { return .rejected }
+        return .accepted(())
     }
 
     private static func pathInJAASFile() throws(ConnectError) -> String {

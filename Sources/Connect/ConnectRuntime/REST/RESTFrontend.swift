@@ -1,6 +1,7 @@
 internal import Bytes
 internal import ConnectAPI
 internal import ConnectHerder
+internal import HTTPAccess
 internal import HTTPClient
 internal import HTTPRouting
 internal import Model
@@ -9,24 +10,31 @@ internal import Ports
 internal import Telemetry
 internal import TextFormats
 
-/// The steps that all REST requests pass through: authentication, routing, forwarding to other workers, the format of
-/// errors, and the common response headers.
+/// The steps that all REST requests pass through after the listener's `OriginPolicy`: authentication, routing,
+/// forwarding to other workers, the audit log and the format of errors.
 final class RESTFrontend: Sendable {
     /// The endpoints that a listener serves.
     enum Scope {
         case all, withoutAdmin, admin
     }
 
+    /// The prefix of the events in the audit log.
+    static let auditName = "connect"
+
     private let api: RESTAPI
     private let http: CurlHTTPClient
     /// The users, or nil if the API requires no authentication.
     private let credentials: RESTCredentials?
     private let log: Log
+    private let audit: AuditLog
+    private let authenticator: BasicAuthenticator
     private let pool = BoundedWorkerPool(name: "connect-rest", threadsMax: 32, pendingMax: 512)
 
     init(_ api: RESTAPI, http: CurlHTTPClient) throws(ConnectError) {
         (self.api, self.http) = (api, http)
         log = api.worker.logging.log("org.apache.kafka.connect.runtime.rest.RestServer")
+        audit = AuditLog(log, service: Self.auditName)
+        authenticator = BasicAuthenticator(realm: "Connect", audit: audit)
         credentials = try RESTCredentials(api.worker.config)
     }
 
@@ -34,27 +42,34 @@ final class RESTFrontend: Sendable {
 
     /// Handles a request without blocking.
     func handle(
-        _ request: HTTPRequest, scope: Scope, _ send: @escaping @Sendable (HTTPResponse) -> Void
+        _ request: HTTPRequest, scope: Scope, _ respond: @escaping @Sendable (HTTPResponse) -> Void
     ) {
-        let headers = commonHeaders(for: request)
-        let respond: @Sendable (HTTPResponse) -> Void = { response in
-            send(
-                HTTPResponse(
-                    status: response.status, headers: response.headers + headers,
-                    body: response.body))
-        }
         // Internal requests bypass the pool, whose threads may be waiting for the worker that sent them.
         if scope != .admin, Herder.isInternal(request) {
             return api.herder.post { $0.handleInternal(request, respond: respond) }
         }
-        if request.method == "OPTIONS" { return respond(HTTPResponse(status: 204)) }
-        guard isAuthenticated(request) else {
-            log.write(.warn, "authenticationFailed", peer: request.peer)
-            var response = RequestError(401, "The request needs a valid user name and password.")
-                .response
-            response.headers.append(HTTPHeaderField("WWW-Authenticate", "Basic realm=\"Connect\""))
-            return respond(response)
-        }
+        guard let credentials else { return route(request, of: nil, scope: scope, respond) }
+        authenticator.authenticate(
+            request, now: SystemClock.monotonic(), verify: { $1(credentials.verify($0)) },
+            then: { [self] result in
+                switch result {
+                case .success(let login): route(request, of: login.user, scope: scope, respond)
+                case .failure(let rejection): respond(Self.response(to: rejection))
+                }
+            })
+    }
+
+    /// Returns the response to a rejected request, in Connect's error format.
+    static func response(to rejection: HTTPRejection) -> HTTPResponse {
+        var response = RequestError(rejection.status, rejection.message).response
+        response.headers += rejection.headers
+        return response
+    }
+
+    private func route(
+        _ request: HTTPRequest, of user: Identifier?, scope: Scope,
+        _ respond: @escaping @Sendable (HTTPResponse) -> Void
+    ) {
         let isServed = scope == .all || (scope == .admin) == (request.segments.first == "admin")
         switch isServed ? RESTAPI.router.match(request) : .notFound {
         case .notFound: respond(RequestError(404, "HTTP 404 Not Found").response)
@@ -67,7 +82,13 @@ final class RESTFrontend: Sendable {
             respond(api.health())
         case .found(let endpoint, let parameters):
             let isQueued = pool.submit {
-                respond(self.run(endpoint, RESTAPI.Call(request: request, parameters: parameters)))
+                let call = RESTAPI.Call(request: request, parameters: parameters)
+                let response = self.run(endpoint, call)
+                // A validation and a dry run are logged too, because they can connect to other systems.
+                if request.method != "GET", request.method != "HEAD" {
+                    self.audit.action(request, by: user, response: response)
+                }
+                respond(response)
             }
             if !isQueued {
                 respond(
@@ -75,30 +96,6 @@ final class RESTFrontend: Sendable {
                         .response)
             }
         }
-    }
-
-    private func isAuthenticated(_ request: HTTPRequest) -> Bool {
-        guard let credentials else { return true }
-        guard let (user, password) = request.basicCredentials else { return false }
-        return credentials.accepts(user: user, password: password)
-    }
-
-    private func commonHeaders(for request: HTTPRequest) -> [HTTPHeaderField] {
-        let config = api.worker.config
-        let (headers, origins) = (
-            config[WorkerSetting.responseHeaders], config[WorkerSetting.allowedOrigins]
-        )
-        guard let origin = request.header("Origin"),
-            origins.contains(origin) || origins.contains("*")
-        else { return headers }
-        return headers + [
-            HTTPHeaderField("Access-Control-Allow-Origin", origin),
-            HTTPHeaderField("Vary", "Origin"),
-            HTTPHeaderField("Access-Control-Allow-Methods", config[WorkerSetting.allowedMethods]),
-            HTTPHeaderField(
-                "Access-Control-Allow-Headers", "Accept,Authorization,Content-Type,X-Requested-With"
-            ),
-        ]
     }
 
     private func run(_ endpoint: RESTAPI.Endpoint, _ call: RESTAPI.Call) -> HTTPResponse {

@@ -14,10 +14,6 @@ struct RESTListener: Hashable, Sendable {
 
     var isWildcard: Bool { ["", "0.0.0.0", "::"].contains(host) }
 
-    static func isLoopback(_ host: String) -> Bool {
-        host == "localhost" || host == "::1" || host.hasPrefix("127.")
-    }
-
     static func parse(_ urls: [String]) throws(InvalidValue) -> [RESTListener] {
         try urls.map { url throws(InvalidValue) in
             let scheme = url.prefix { $0 != ":" }.lowercased()

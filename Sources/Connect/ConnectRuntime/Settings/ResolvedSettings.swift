@@ -8,11 +8,13 @@ package import TextFormats
 struct ResolvedSettings: Sendable {
     /// Secrets shorter than this are not masked in text, because they would match unrelated words.
     private static let maskedLengthMin = 4
+    /// The characters at which parsers split lists, URLs and connection strings. An error may quote a single part.
+    private static let separators = Set(",;:=/@&?\"' \t\r\n")
 
     let raw: JobSettings
     let values: JobSettings
-    /// The value of each variable, which may be only a part of a setting.
-    private let provided: [String]
+    /// The value of each variable. A variable may be only a part of a setting.
+    private let provided: [String: String]
 
     /// Resolves `raw` with the providers that `worker` defines. Blocks on disk I/O.
     init(_ raw: JobSettings, worker: JobSettings) throws(ConnectError) {
@@ -38,7 +40,7 @@ struct ResolvedSettings: Sendable {
         }
         values = raw.merging(try resolve(variables)) { $1 }
         let single = JobSettings(variables.values.flatMap(Self.variables).map { ($0, $0) }) { $1 }
-        provided = try resolve(single).filter { $0.key != $0.value }.map(\.value)
+        provided = try resolve(single).filter { $0.key != $0.value }
     }
 
     /// Returns the variables in a text, each with its `${` and `}`.
@@ -48,14 +50,17 @@ struct ResolvedSettings: Sendable {
         }
     }
 
-    /// Returns the values that messages must not contain, longest first: secret settings, and all provided values.
+    /// Returns the texts that messages must not contain, longest first. These are the secret settings, and all provided
+    /// values with their parts, also in upper and lower case.
     func secrets(_ definition: ConfigDefinition) -> [String] {
         let whole = values.filter { definition.isSecret($0.key) || raw[$0.key] != $0.value }.values
-        // Settings are trimmed before they are used, and a provided file usually ends with a line break.
-        return Set((whole + provided).map(\.trimmedAsInJava)).filter {
-            $0.utf8.count >= Self.maskedLengthMin
+        let parts = provided.values.flatMap {
+            [$0] + $0.split(whereSeparator: Self.separators.contains).map(String.init)
         }
-        .sorted { ($0.utf8.count, $0) > ($1.utf8.count, $1) }
+        let texts = Array(whole) + parts.flatMap { [$0, $0.lowercased(), $0.uppercased()] }
+        // Settings are trimmed before they are used, and a provided file usually ends with a line break.
+        return Set(texts.map(\.trimmedAsInJava)).filter { $0.utf8.count >= Self.maskedLengthMin }
+            .sorted { ($0.utf8.count, $0) > ($1.utf8.count, $1) }
     }
 
     /// Puts the variables back into a task's settings, so that the config topic contains no provided value.
@@ -64,15 +69,30 @@ struct ResolvedSettings: Sendable {
         var restored = task
         for (name, value) in task {
             let source = values[name] == value ? name : provided.first { $0.value == value }?.key
-            restored[name] = source.flatMap { raw[$0] } ?? value
+            restored[name] = source.flatMap { raw[$0] } ?? restoringVariable(within: value)
         }
         return restored
+    }
+
+    /// Replaces the longest provided value in a text that a connector has composed from its settings.
+    private func restoringVariable(within text: String) -> String {
+        let found = provided.filter {
+            $0.value.utf8.count >= Self.maskedLengthMin && text.contains($0.value)
+        }
+        let longest = found.max { ($0.value.utf8.count, $0.key) < ($1.value.utf8.count, $1.key) }
+        return longest.map { text.replacing($0.value, with: $0.key) } ?? text
     }
 }
 
 extension String {
     func masking(_ secrets: [String]) -> String {
         secrets.reduce(self) { $0.replacing($1, with: Password.mask) }
+    }
+}
+
+extension ConnectError {
+    func masking(_ secrets: [String]) -> ConnectError {
+        ConnectError(kind, message.masking(secrets), remedy: remedy?.masking(secrets))
     }
 }
 

@@ -107,6 +107,9 @@ package enum WorkerSetting {
         "rest.basic.auth.file",
         "A file of user=password lines. If it is set, the REST API requires one of them."
     ).optional()
+    static let allowedHosts = ConfigKey.list(
+        "rest.allowed.hosts", default: [],
+        "Further host names by which clients may reach the REST API, or * for all names.")
     static let allowedOrigins = ConfigKey.list(
         "access.control.allow.origin", default: [],
         "The origins that browsers may call the REST API from, or *.")
@@ -178,7 +181,7 @@ package enum WorkerSetting {
         createsTopics,
         overridePolicy, overrideAllowlist, listeners, adminListeners, advertisedHost,
         advertisedPort, advertisedScheme,
-        extensions, credentialsFile, allowedOrigins, allowedMethods, responseHeaders,
+        extensions, credentialsFile, allowedHosts, allowedOrigins, allowedMethods, responseHeaders,
     ]
     package static let standalone: ConfigDefinition = [offsetsFile]
     package static let distributed: ConfigDefinition = [

@@ -4,6 +4,7 @@ internal import ClientSetup
 internal import ConnectAPI
 internal import ConnectCore
 internal import ConnectHerder
+internal import HTTPAccess
 internal import HTTPClient
 internal import HTTPRouting
 internal import HTTPServer
@@ -48,7 +49,7 @@ final class RunningWorker: Sendable {
         let handler = try RESTFrontend(api, http: http)
         frontend.resolve(handler)
         if !handler.requiresAuthentication,
-            bound.listeners.contains(where: { !RESTListener.isLoopback($0.host) })
+            bound.listeners.contains(where: { !$0.host.isLoopbackHost })
         {
             log.warn(
                 "restAPIUnauthenticated",
@@ -113,11 +114,22 @@ final class RunningWorker: Sendable {
         let servers = try scoped.map { listener, scope in
             let prefixes =
                 (scope == .admin ? ["admin.listeners.https."] : []) + ["listeners.https."]
+            let protected = properties.originPolicy(of: listener).protecting(
+                { request, respond in handle(request, scope, respond) },
+                audit: AuditLog(log, service: RESTFrontend.auditName),
+                render: { RESTFrontend.response(to: $0) })
+            let headers = properties.config[WorkerSetting.responseHeaders]
             return try HTTPServer(
                 host: listener.host, port: listener.port,
                 tls: listener.scheme == "https" ? properties.restTLS(prefixes: prefixes) : nil,
                 onRejected: { log.write(.warn, "httpRequestRejected", peer: $0, ["cause": $1]) },
-                handler: { request, respond in handle(request, scope, respond) })
+                handler: { request, respond in
+                    protected(request) {
+                        respond(
+                            HTTPResponse(
+                                status: $0.status, headers: $0.headers + headers, body: $0.body))
+                    }
+                })
         }
         return (
             servers,

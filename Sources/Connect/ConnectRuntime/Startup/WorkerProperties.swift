@@ -4,6 +4,7 @@ internal import Configuration
 internal import ConnectAPI
 internal import ConnectCore
 internal import ConnectHerder
+internal import HTTPAccess
 internal import Model
 internal import Networking
 internal import Ports
@@ -26,7 +27,13 @@ struct WorkerProperties {
     private(set) var warnings: [String] = []
 
     init(_ raw: JobSettings, isDistributed: Bool) throws(ConnectError) {
-        let settings = try ResolvedSettings(raw, worker: raw).values
+        let resolved = try ResolvedSettings(raw, worker: raw)
+        do { try self.init(resolved: resolved.values, isDistributed: isDistributed) } catch {
+            throw error.masking(resolved.secrets(WorkerSetting.common))
+        }
+    }
+
+    private init(resolved settings: JobSettings, isDistributed: Bool) throws(ConnectError) {
         let definition =
             WorkerSetting.common
             + (isDistributed ? WorkerSetting.distributed : WorkerSetting.standalone)
@@ -60,7 +67,7 @@ struct WorkerProperties {
     private static func deploymentWarnings(_ config: Config) -> [String] {
         var warnings: [String] = []
         let host = config[WorkerSetting.advertisedHost]
-        if config.properties["listeners"] == nil, !host.isEmpty, !RESTListener.isLoopback(host) {
+        if config.properties["listeners"] == nil, !host.isEmpty, !host.isLoopbackHost {
             warnings.append(
                 "The worker advertises \(host), but listens only on 127.0.0.1, so other hosts cannot reach it. "
                     + "Set listeners=http://:8083 to listen on all interfaces.")
@@ -81,6 +88,20 @@ struct WorkerProperties {
         do { return try TLSSettings { settings[$0] } } catch {
             throw ConnectError(.config, error.description)
         }
+    }
+
+    /// Returns the checks of `Host` and `Origin` for a listener. This method may wait for the name server.
+    func originPolicy(of listener: RESTListener) -> OriginPolicy {
+        let advertised = config[WorkerSetting.advertisedHost]
+        let ownName =
+            advertised.isEmpty && listener.isWildcard ? LocalHost.canonicalName : advertised
+        return OriginPolicy(
+            for: .programs, boundHost: listener.host,
+            allowedHosts: config[WorkerSetting.allowedHosts] + [ownName],
+            settingName: WorkerSetting.allowedHosts.name,
+            crossOrigin: OriginPolicy.CrossOriginRules(
+                origins: config[WorkerSetting.allowedOrigins],
+                methods: config[WorkerSetting.allowedMethods]))
     }
 
     /// Returns the address at which other workers reach this one. `listeners` has the ports that were bound.

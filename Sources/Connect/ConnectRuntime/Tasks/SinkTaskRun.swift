@@ -325,13 +325,14 @@ final class SinkTaskRun {
         guard !offsets.isEmpty, !control.isAbandoned else { return }
         let done = Promise<Bool>()
         consumer.commit(offsets, within: commitTimeout) {
-            [worker = services.worker, job = services.job] error in
+            [worker = services.worker, job = services.job, secrets = services.secrets] error in
             worker.metrics.add(1, to: error == nil ? .commits : .commitFailures, of: job)
             worker.metrics.record(
                 (SystemClock.monotonic() - start) / .milliseconds(1), in: .commitTime, of: job)
             if let error {
                 worker.log.write(
-                    .warn, "offsetCommitFailed", peer: job.description, ["cause": error])
+                    .warn, "offsetCommitFailed", peer: job.description,
+                    ["cause": "\(error)".masking(secrets)])
             }
             done.resolve(true)
         }

@@ -74,11 +74,14 @@ final class SourceTaskRun {
         unconfirmedRecords = task.needsRecordCommits ? [:] : nil
         var options = TaskProducer.Options(keepsReceipts: unconfirmedRecords != nil)
         if boundary == nil, services.setup.config[ConnectorSetting.tolerance] == .all {
-            options.onSkipped = { [worker = services.worker, job = services.job] error in
+            options.onSkipped = {
+                [worker = services.worker, job = services.job, secrets = services.secrets] error in
                 for counter in [TaskCounter.errors, .skipped] {
                     worker.metrics.add(1, to: counter, of: job)
                 }
-                worker.log.write(.error, "recordSkipped", peer: job.description, ["cause": error])
+                worker.log.write(
+                    .error, "recordSkipped", peer: job.description,
+                    ["cause": "\(error)".masking(secrets)])
             }
         }
         producer.setOptions(options)

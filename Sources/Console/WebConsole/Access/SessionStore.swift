@@ -1,6 +1,7 @@
 internal import Client
 internal import ClientAdmin
 internal import ConsoleData
+internal import HTTPAccess
 internal import Model
 internal import Platform
 internal import Ports
@@ -83,9 +84,7 @@ actor SessionStore {
         }
         let counters = throttle.counters(for: attempt)
         if let wait = throttle.begin(counters, now: SystemClock.monotonic()) {
-            throw APIError(
-                .rateLimited, "There were too many failed logins. Try again in a minute.",
-                retryAfter: wait)
+            throw APIError(rejection: .tooManyFailedLogins(retryAfter: wait))
         }
         loginCount += 1
         defer { loginCount -= 1 }

@@ -1,4 +1,5 @@
 internal import Client
+internal import HTTPAccess
 internal import HTTPRouting
 internal import Model
 internal import Ports
@@ -51,8 +52,20 @@ struct APIError: Error {
     init(_ error: any Error) {
         switch error {
         case let error as APIError: self = error
+        case let rejection as HTTPRejection: self.init(rejection: rejection)
         case let error as ClientError: self.init(Self.code(of: error), Self.sentence("\(error)"))
         default: self.init(.unavailable, Self.sentence("\(error)"))
+        }
+    }
+
+    init(rejection: HTTPRejection) {
+        switch rejection.reason {
+        case .foreignHost: self.init(.hostNotAllowed, rejection.message)
+        case .foreignOrigin: self.init(.csrf, rejection.message)
+        case .unauthenticated: self.init(.loginFailed, rejection.message)
+        case .tooManyFailedLogins(let delay):
+            self.init(.rateLimited, rejection.message, retryAfter: delay)
+        case .unavailable: self.init(.unavailable, rejection.message)
         }
     }
 

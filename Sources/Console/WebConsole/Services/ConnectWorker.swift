@@ -86,6 +86,7 @@ struct ConnectWorker: Sendable {
         guard !response.isSuccess else { return body }
         let codes: [Int: APIError.Code] = [
             400: .invalidRequest, 401: .forbidden, 403: .forbidden, 404: .notFound, 409: .conflict,
+            429: .rateLimited,
         ]
         throw APIError(
             codes[response.status] ?? .unavailable,

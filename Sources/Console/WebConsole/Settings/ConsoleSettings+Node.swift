@@ -1,6 +1,7 @@
 internal import Client
 public import ClusterHistory
 public import Configuration
+internal import HTTPAccess
 public import Model
 
 extension ConsoleSettings {

@@ -1,6 +1,7 @@
 public import Client
 internal import ClusterHistory
 internal import Configuration
+internal import HTTPAccess
 public import Model
 
 /// The settings of a web console.
@@ -104,18 +105,5 @@ public enum ClusterAccess: Sendable {
     var loginMethods: [LoginMethod] {
         guard case .login(_, let methods) = self else { return [] }
         return methods
-    }
-}
-
-extension String {
-    var isLoopbackHost: Bool {
-        self == "localhost" || self == "::1" || (hasPrefix("127.") && isIPv4Address)
-    }
-
-    /// True for an IPv4 address in dotted-decimal notation.
-    var isIPv4Address: Bool {
-        let parts = split(separator: ".", omittingEmptySubsequences: false)
-        return parts.count == 4
-            && parts.allSatisfy { UInt8($0) != nil && $0.first?.isNumber == true }
     }
 }

@@ -35,9 +35,11 @@ extension NodeConfiguration.NodeConfigurationParser {
                 "exceeds default.replication.factor. Topics with the default factor will reject acks=all writes."
             )
         }
-        let address = settings.text("http.listener") ?? ""
-        if !address.isEmpty, HostAndPort(address, mayBeBlank: true) == nil {
-            reject("http.listener", allowed: "host:port, or empty to disable the endpoint")
+        for name in ["http.listener", "metrics.listener"] {
+            let address = settings.text(name) ?? ""
+            if !address.isEmpty, HostAndPort(address, mayBeBlank: true) == nil {
+                reject(name, allowed: "host:port, or empty to disable the endpoint")
+            }
         }
     }
 

@@ -105,6 +105,21 @@ extension NodeConfiguration {
         settings.text("http.listener").flatMap { HostAndPort($0, mayBeBlank: true) }
     }
 
+    /// The address of the HTTP endpoint that serves all metrics, or nil if that endpoint is disabled.
+    public var metricsListener: HostAndPort? {
+        settings.text("metrics.listener").flatMap { HostAndPort($0, mayBeBlank: true) }
+    }
+
+    /// True if the node has an authorizer, or a listener that authenticates its clients with SASL or certificates.
+    public var restrictsAccess: Bool {
+        settings.hasAuthorizer
+            || (isBroker ? brokerListeners : controllerListeners).contains {
+                let clientAuth = settings.text("ssl.client.auth", of: $0.listener) ?? "none"
+                return $0.securityProtocol.usesSASL
+                    || $0.securityProtocol == .ssl && clientAuth.lowercased() != "none"
+            }
+    }
+
     // Storage.
 
     /// The fsync timeout. If an fsync takes longer, the broker takes the log directory offline.

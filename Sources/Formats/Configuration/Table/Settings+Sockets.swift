@@ -18,6 +18,12 @@ extension Settings {
                     + "the web console. An empty value disables it."
             ),
             .string(
+                "metrics.listener", "",
+                "Martlet only. Address of a second HTTP endpoint for metrics, readiness and "
+                    + "liveness. On a node with authentication or an authorizer, only this endpoint "
+                    + "serves the series with names of topics, groups, users and clients."
+            ),
+            .string(
                 "listener.security.protocol.map",
                 "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT",
                 update: .perBroker,

@@ -62,6 +62,8 @@ struct CompatibilityReport {
         guard level != .none, findings.isEmpty else { return }
         for version in related.suffix(level.isTransitive ? .max : 1).reversed() where isCompatible {
             try handler.checkCancellation()
+            try handler.authorizeReferences(
+                of: version.schema.content, in: version.place.subject.context)
             let old: AnySchema
             do {
                 old = try handler.store.parse(

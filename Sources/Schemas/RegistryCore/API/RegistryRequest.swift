@@ -85,6 +85,13 @@ public struct RegistryRequest: Sendable {
         route.cost == .expensive || parameter("format")?.isEmpty == false
     }
 
+    /// True if the request asks for a change. Look-ups and compatibility checks use POST, but change nothing.
+    public var isChange: Bool {
+        guard http.method == "POST" else { return http.method == "PUT" || http.method == "DELETE" }
+        let path = http.segments.dropFirst(context == nil ? 0 : 2)
+        return path.count == 3 && path.first == "subjects"
+    }
+
     /// True if the request may run again after an attempt with an unknown outcome.
     public var isIdempotent: Bool { http.method != "DELETE" }
 

@@ -55,7 +55,10 @@ extension RequestHandler {
         if hint.context == Subject.defaultContext, !hint.name.isEmpty,
             found?.versions[hint.name] == nil
         {
-            let others = store.registrations[id]?.filter { $0.versions[hint.name] != nil }
+            let others = store.registrations[id]?.filter {
+                $0.versions[hint.name] != nil
+                    && isAllowed(.describe, on: Subject(context: $0.context, name: hint.name))
+            }
             found = others?.min { $0.context < $1.context } ?? found
         }
         guard let found else { throw RegistryError(.schemaNotFound, "Schema \(id) not found") }
@@ -68,9 +71,9 @@ extension RequestHandler {
         let guid = UUID(guidText: request.parameters[0])
         let ids = Set(guid.flatMap { store.idsByGUID[$0] } ?? [])
         let found = ids.flatMap { store.registrations[$0] ?? [] }.filter { $0.schema.guid == guid }
-        guard !found.isEmpty else { throw RegistryError(.schemaNotFound, "Schema not found") }
+        // A GUID follows from the content, so a different error would confirm a guess about a hidden schema.
         let visible = found.filter(isVisible)
-        guard !visible.isEmpty else { throw invisibleSchema }
+        guard !visible.isEmpty else { throw RegistryError(.schemaNotFound, "Schema not found") }
         return visible.sorted { ($0.context, $0.schema.id) < ($1.context, $1.schema.id) }
     }
 
@@ -135,6 +138,7 @@ extension RequestHandler {
 
     func listReferrers() throws(RegistryError) -> Reply {
         let referrers = store.liveReferrers(of: try storedVersion(includingDeleted: true).place)
+            .filter { isAllowed(.describe, on: $0.place.subject) }
         return try page(Set(referrers.map(\.schema.id)).sorted()) { .int($0) }
     }
 
@@ -154,9 +158,8 @@ extension RequestHandler {
 
     func listContexts() throws(RegistryError) -> Reply {
         let prefix = Identifier(request.parameter("contextPrefix") ?? "")
-        return try page(store.contexts.filter { $0.hasPrefix(prefix) }.sorted()) {
-            .string($0.text)
-        }
+        let contexts = visibleContexts(among: store.contexts.filter { $0.hasPrefix(prefix) })
+        return try page(contexts.sorted()) { .string($0.text) }
     }
 
     /// Returns the visible subjects that `subjectPrefix` selects, in order. The prefix `:*:` selects all contexts.
@@ -216,6 +219,7 @@ extension RequestHandler {
             return schema.content
         }
         var content = schema.content
+        try authorizeReferences(of: content, in: context)
         let parsed = try store.parse(content, in: context, isNew: false)
         content.text =
             parsed.text(format: format.lowercased()).map { Identifier($0) } ?? content.text

@@ -165,14 +165,13 @@ extension RequestHandler {
         -> Int32
     {
         if let known = store.id(of: content, in: context) { return known }
-        let highest = store.highestIDs[context] ?? 0
-        guard highest < .max else {
+        guard let id = store.nextID(in: context) else {
             throw RegistryError(
                 .storeFailure,
                 "Context \(context) has used the highest schema ID. Register the schema in another context."
             )
         }
-        return highest + 1
+        return id
     }
 
     private func number(_ name: String, in body: JSONValue, from lowest: Int32)
@@ -216,9 +215,9 @@ extension RequestHandler {
                 latest.type, latest.text, latest.references
             )
         }
+        try authorizeReferences(of: content, in: subject.context)
         for (index, reference) in content.references.enumerated() {
             let target = SubjectVersion(reference, in: subject.context)
-            try authorize(.describe, on: target.subject)
             if target.version == SchemaStore.latest,
                 let latest = store.version(target.version, of: target.subject)
             {

@@ -23,6 +23,14 @@ extension RequestHandler {
         try sent.update(from: body, levelName: "compatibility")
         try config.update(from: body, levelName: "compatibility")
         for rules in [sent.defaultRuleSet, sent.overrideRuleSet] { try rules?.validate() }
+        if let alias = sent.alias, !alias.isEmpty {
+            // An alias redirects the registrations of all clients to its target.
+            let target = Subject(alias, in: scope.context)
+            if topic(of: target) != topic(of: scope) {
+                try authorize(.write, on: target)
+                try authorize(.alterConfigs, on: target)
+            }
+        }
         try checkWritable(scope)
         if body.members?.isEmpty == true { sent.level = self.config(of: scope).level }
         return Reply(sent.json(levelName: "compatibility"), writing: [.config(scope, config)])
@@ -40,9 +48,11 @@ extension RequestHandler {
             deleted.json(), writing: store.configs[scope] == nil ? [] : [.config(scope, nil)])
     }
 
-    /// Returns the scope in the path. Every authenticated client may read the settings of a context.
+    /// Returns the scope in the path. A client may read the settings of each context that it can list.
     private func readableScope() throws(RegistryError) -> Subject {
-        if !scope.name.isEmpty { try authorize(.describe, on: scope) }
+        if !scope.name.isEmpty || visibleContexts(among: [scope.context]).isEmpty {
+            try authorize(.describe, on: scope)
+        }
         return scope
     }
 

@@ -152,7 +152,11 @@ final class RequestHandler {
         )
     }
 
-    private func topic(of scope: Subject) -> Identifier {
+    /// True if the registry authenticates its clients.
+    var checksPermissions: Bool { permissions != nil }
+
+    /// Returns the topic whose ACLs apply to a subject or a context.
+    func topic(of scope: Subject) -> Identifier {
         scope.name.isEmpty ? settings.topic : scope.aclTopic
     }
 
@@ -165,7 +169,13 @@ final class RequestHandler {
 
     /// Returns the subject in the path, or the target of its alias, if the client may perform `operation` on it.
     func subject(for operation: AclOperation) throws(RegistryError) -> Subject {
-        let subject = resolvingAlias(scope)
+        var subject = resolvingAlias(scope)
+        if checksPermissions, topic(of: subject) != topic(of: scope) {
+            // Errors and responses name the target, which is a part of the alias's configuration.
+            try authorize(.describe, on: scope)
+            // The owner of the alias must not be able to redirect a deletion by a user who has more permissions.
+            if operation == .delete { subject = scope }
+        }
         try authorize(operation, on: subject)
         return subject
     }

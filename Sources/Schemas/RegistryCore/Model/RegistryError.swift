@@ -34,6 +34,7 @@ public struct RegistryError: Error, Hashable, Sendable, CustomStringConvertible 
         case schemaTooLarge = 42209
         case invalidRuleSet = 42210
         case contextNotEmpty = 42211
+        case tooManyRequests = 429
         case storeFailure = 50001
         case timeout = 50002
         case forwardingFailed = 50003

@@ -118,7 +118,12 @@ extension RegistryRecord {
         }
         let json = value.flatMap(JSONValue.init(utf8:))
         let subject = Subject(key["subject"]?.string ?? "")
-        if type == "NOOP" { return json.flatMap { noop($0, context: subject.context) } }
+        if type == "NOOP" {
+            guard key["subject"]?.string?.isEmpty == false else { return json.flatMap(claim(in:)) }
+            // Any record with this key replaces the highest ID in compaction, so a tombstone counts as the ID 0.
+            return subject.name.isEmpty
+                ? .highestID(context: subject.context, json?["maxId"]?.int32 ?? 0) : nil
+        }
         guard value == nil || json?.members != nil else {
             throw corrupt("The value is not a JSON object.")
         }
@@ -160,8 +165,7 @@ extension RegistryRecord {
             guid: json["guid"]?.string.flatMap(UUID.init(guidText:)) ?? content.makeGUID())
     }
 
-    private static func noop(_ json: JSONValue, context: Identifier) -> RegistryRecord? {
-        if let id = json["maxId"]?.int32 { return .highestID(context: context, id) }
+    private static func claim(in json: JSONValue) -> RegistryRecord? {
         guard let token = json["token"]?.number?.int64,
             (0..<WriterClaim.tokenLimit).contains(token),
             let nonce = json["nonce"]?.number?.uint64

@@ -40,6 +40,10 @@ public struct SchemaStore: Sendable {
         let content: SchemaContent
     }
 
+    /// The highest value to which one record can raise the ID counter of a context. The 134 million IDs above this
+    /// value remain for registration, whatever a forged record or an import contains (decision 0163).
+    static let counterJumpMax = Int32.max - (1 << 27)
+
     /// The number of records that have been applied, except for claims. Equal revisions mean equal states.
     public private(set) var revision = 0
     /// The versions of each subject in ascending order, including soft-deleted ones. No list is empty.
@@ -52,7 +56,7 @@ public struct SchemaStore: Sendable {
     private(set) var configs: [Subject: SubjectConfig] = [:]
     private(set) var modes: [Subject: SubjectMode] = [:]
     private(set) var contexts: Set<Identifier> = [Subject.defaultContext]
-    /// The highest ID that each context has ever used.
+    /// The highest ID that each context has ever used, without the IDs that `reserve` ignores.
     private(set) var highestIDs: [Identifier: Int32] = [:]
     /// The contexts whose highest ID is in no record that compaction retains. Another registry deleted its schema.
     private(set) var unrecordedContexts: Set<Identifier> = []
@@ -93,10 +97,7 @@ public struct SchemaStore: Sendable {
         case .context(let context, true): contexts.insert(context)
         case .context(let context, false):
             if context != Subject.defaultContext { contexts.remove(context) }
-        case .highestID(let context, let id):
-            reserve(id, in: context)
-            recordedHighestIDs[context] = id
-            if id == highestIDs[context] { unrecordedContexts.remove(context) }
+        case .highestID(let context, let id): return try recordHighestID(id, of: context)
         case .claim(let claim): return self.claim = claim
         }
         revision += 1
@@ -107,8 +108,38 @@ public struct SchemaStore: Sendable {
         idsByContent[ContentKey(context: context, content: content)]?.last
     }
 
-    private mutating func reserve(_ id: Int32, in context: Identifier) {
-        highestIDs[context] = max(highestIDs[context] ?? 0, id)
+    /// Returns the ID for a new schema, or nil if the context has no ID left.
+    func nextID(in context: Identifier) -> Int32? {
+        let highest = highestIDs[context] ?? 0
+        guard highest < .max else { return nil }
+        return (highest + 1...Int32.max).first { registration(of: $0, in: context) == nil }
+    }
+
+    /// Raises the ID counter of a context to `id`. Returns false if the counter must not jump that far.
+    @discardableResult
+    private mutating func reserve(_ id: Int32, in context: Identifier) -> Bool {
+        let highest = highestIDs[context] ?? 0
+        guard id <= Self.counterJumpMax || id - 1 <= highest else { return false }
+        highestIDs[context] = max(highest, id)
+        return true
+    }
+
+    /// Applies a record of the highest ID. Compaction retains only the last such record, so the next change must write
+    /// the record again if this record is wrong.
+    private mutating func recordHighestID(_ id: Int32, of context: Identifier) throws(RegistryError)
+    {
+        let isAccepted = id <= 0 || reserve(id, in: context)
+        recordedHighestIDs[context] = isAccepted ? id : nil
+        if let highest = highestIDs[context], highest != id {
+            unrecordedContexts.insert(context)
+        } else {
+            unrecordedContexts.remove(context)
+        }
+        revision += 1
+        guard isAccepted else {
+            throw RegistryError(
+                .storeFailure, "The highest ID \(id) would leave context \(context) too few IDs.")
+        }
     }
 
     private mutating func put(_ record: RegistryRecord.Schema, at place: SubjectVersion)

@@ -68,7 +68,7 @@ extension RequestScope {
                 var group = Group(groupID, error: error)
                 guard error == .none else { return reply(group) }
                 populate(&group, coordinator)
-                guard access.canSee(topics: group.topicNames) else {
+                guard access.mayDescribe(topics: group.topicNames) else {
                     var denied = Group(groupID, error: .topicAuthorizationFailed)
                     denied.errorMessage = RequestAuthorizer.hiddenTopicsMessage
                     return reply(denied)

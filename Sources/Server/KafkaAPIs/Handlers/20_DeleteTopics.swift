@@ -39,7 +39,7 @@ enum DeleteTopicsHandler {
             try controller.deleteTopics(
                 selectors,
                 isAllowed: {
-                    access?.authorize(.delete, .topic, $0) != false && access.canSee(.topic, $0)
+                    access?.authorize(.delete, .topic, $0) != false && access.mayDescribe(topic: $0)
                 },
                 isWithinQuota: quota.allows)
         } completion: { outcome in

@@ -40,8 +40,10 @@ enum CreateDelegationTokenHandler {
         let node = scope.shard.context.node
         return { request, _, driver, completion in
             let principals = TokenPrincipals(request, context)
+            // All attempts of a forwarded request name the same token, so that a retry creates no second token.
+            let id = context.forwardingID?.uuid ?? UUID.random { node.world.entropy.next() }
             let token = NewDelegationToken(
-                id: Identifier(UUID.random { node.world.entropy.next() }.description),
+                id: Identifier(id.description),
                 owner: principals.owner.text,
                 requester: principals.requester.text,
                 renewers: request.renewers.map { "\($0.principalType):\($0.principalName)" },

@@ -31,7 +31,9 @@ enum EnvelopeHandler {
         let inner = RequestContext(
             header: header, body: body, frame: request.requestData, listener: outer.listener,
             peer: PeerAddress.text(of: request.clientHostAddress), principal: principal.text,
-            isTokenAuthenticated: principal.isTokenAuthenticated, receivedAt: outer.receivedAt,
+            isTokenAuthenticated: principal.isTokenAuthenticated,
+            forwardingID: ForwardingID(in: request.unknownTaggedFields),
+            receivedAt: outer.receivedAt,
             origin: .envelope { data in
                 guard let data else {
                     respondWithError(outer, .unknownServerError)

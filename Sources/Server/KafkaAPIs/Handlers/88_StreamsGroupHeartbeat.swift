@@ -38,7 +38,7 @@ enum StreamsGroupHeartbeatHandler {
             // Statuses and endpoints name topics of the stored topology, which the request need not contain.
             guard
                 wire.memberEpoch < 0
-                    || access.canSee(
+                    || access.mayDescribe(
                         topics: Array(coordinator.stateMachine.topics(ofStreams: request.groupID)))
             else {
                 context.respond(response(.error(.topicAuthorizationFailed)))

@@ -1,5 +1,6 @@
 internal import RequestPipeline
 package import ServerCore
+internal import Wire
 
 extension RequestScope {
     /// The authorization checks for this request's client. Nil if no authorizer is configured.
@@ -7,7 +8,8 @@ extension RequestScope {
         shard.context.authorizer.map {
             RequestAuthorizer(
                 authorizer: $0, principal: context.principal,
-                host: PeerAddress.aclHost(of: context.peer), log: shard.context.node.log)
+                host: PeerAddress.aclHost(of: context.peer), apiKey: context.header.apiKey,
+                denials: shard.context.node.denials)
         }
     }
 }

@@ -14,6 +14,8 @@ public final class Node: Sendable {
     public let clusterID: String
     public let logging: Logging
     public let log: Log
+    /// The log of denied operations, or nil if the node has no authorizer.
+    public let denials: DenialLog?
     public let metrics: Metrics
     public let processStats: @Sendable () -> ProcessStats?
     /// The current TLS contexts and principal mappings.
@@ -94,6 +96,9 @@ public final class Node: Sendable {
         self.logging = logging
         self.metrics = metrics
         log = logging.log("broker")
+        denials =
+            configuration.settings.hasAuthorizer
+            ? DenialLog(logging, on: world.dataLoops.first ?? world.metadataLoop) : nil
         health = NodeHealth(dataLoopCount: world.dataLoops.count)
         dynamicConfig = DynamicBrokerConfig(
             configuration, world: world, security: security, resolver: resolveVariables, log: log)

@@ -1,7 +1,7 @@
 public import Configuration
 public import Model
 public import Security
-public import Telemetry
+public import Wire
 
 /// The authorization checks for the client of one request.
 public struct RequestAuthorizer: Sendable {
@@ -10,21 +10,27 @@ public struct RequestAuthorizer: Sendable {
     public let principal: Identifier
     /// The client's address.
     public let host: Identifier
-    public let log: Log
+    /// The API of the request.
+    public let apiKey: ApiKey
+    private let denials: DenialLog?
 
-    public init(authorizer: Authorizer, principal: Identifier, host: Identifier, log: Log) {
+    public init(
+        authorizer: Authorizer, principal: Identifier, host: Identifier, apiKey: ApiKey,
+        denials: DenialLog?
+    ) {
         self.authorizer = authorizer
         self.principal = principal
         self.host = host
-        self.log = log
+        self.apiKey = apiKey
+        self.denials = denials
     }
 
-    /// Whether the client may perform `operation` on a resource. A denial is logged, subject to rate limiting.
+    /// Whether the client may perform `operation` on a resource. A denial is logged.
     public func authorize(
         _ operation: AclOperation, _ kind: AclResourceType, _ name: Identifier
     ) -> Bool {
         if isAllowed(operation, kind, name) { return true }
-        logDenial(operation, "\(kind) \(name)")
+        denials?.record(operation, kind, name, for: self)
         return false
     }
 
@@ -53,17 +59,8 @@ public struct RequestAuthorizer: Sendable {
     public var mayProduceIdempotently: Bool {
         if isAllowed(.idempotentWrite) { return true }
         if authorizer.allowsAnyResource(principal, from: host, to: .write, .topic) { return true }
-        logDenial(.idempotentWrite, "cluster \(AclResourceType.clusterName)")
+        denials?.record(.idempotentWrite, .cluster, AclResourceType.clusterName, for: self)
         return false
-    }
-
-    private func logDenial(_ operation: AclOperation, _ resource: String) {
-        log.write(
-            .info, "accessDenied", peer: host.text,
-            [
-                "principal": principal, "host": host, "operation": "\(operation)",
-                "resource": resource,
-            ])
     }
 }
 
@@ -80,9 +77,9 @@ extension RequestAuthorizer? {
         self?.authorize(.describe, .topic, name) ?? true
     }
 
-    /// Whether the client has DESCRIBE permission on all of `topics`.
-    public func canSee(topics: @autoclosure () -> [Identifier]) -> Bool {
-        self == nil || Set(topics()).allSatisfy { canSee(.topic, $0) }
+    /// Whether the client may describe all topics that its request depends on. The first denial is logged.
+    public func mayDescribe(topics: @autoclosure () -> [Identifier]) -> Bool {
+        self == nil || Set(topics()).sorted().allSatisfy { mayDescribe(topic: $0) }
     }
 
     /// The operations that the client may perform on a topic (KIP-430).

@@ -142,7 +142,8 @@ private final class MetricsRequestHandler: ConnectionHandler {
     }
 
     func connected(_ connection: any Connection) {
-        let request = "GET \(address.path) HTTP/1.0\r\nHost: \(address.server)\r\n\r\n"
+        let request =
+            "GET \(address.path) HTTP/1.0\r\nHost: \(address.server)\r\nAccept: text/plain\r\n\r\n"
         connection.send([.bytes(SharedBytes(utf8: request))])
     }
 

@@ -154,6 +154,16 @@ struct ForwardingManagerTests {
     }
 
     @Test
+    func `a broker resends a non-Martlet client's CreateDelegationToken if the controller resigns`()
+        throws
+    {
+        try forward(CreateDelegationTokenRequest(), from: "librdkafka")
+        _ = try respond(CreateDelegationTokenResponse(), error: .notController)
+        #expect(controller.received.count == 2)
+        #expect(outcome == .pending)
+    }
+
+    @Test
     func `a broker does not resend a Martlet client's CreateDelegationToken after a lost response`()
         throws
     {

@@ -17,6 +17,9 @@
 {{- if not (has .Values.sasl.mechanism (list "SCRAM-SHA-512" "SCRAM-SHA-256")) -}}
   {{- fail "sasl.mechanism must be SCRAM-SHA-512 or SCRAM-SHA-256." -}}
 {{- end -}}
+{{- if not (has (toString .Values.console.expose) (list "auto" "true" "false")) -}}
+  {{- fail "console.expose must be auto, true or false." -}}
+{{- end -}}
 {{- if and .Values.external.enabled (lt (len .Values.external.addresses) $brokers) -}}
   {{- fail "external.addresses needs a host:port for each broker." -}}
 {{- end -}}

@@ -47,3 +47,9 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- define "martlet.securityProtocol" -}}
 {{- if .Values.sasl.enabled }}SASL_{{ end }}{{ if .Values.tls.enabled }}SSL{{ else }}PLAINTEXT{{ end -}}
 {{- end }}
+
+{{/* "true" if other pods can connect to the console, and otherwise empty. */}}
+{{- define "martlet.exposesConsole" -}}
+{{- $expose := toString .Values.console.expose -}}
+{{- if and .Values.console.enabled (or (eq $expose "true") (and (eq $expose "auto") .Values.sasl.enabled)) }}true{{ end -}}
+{{- end }}

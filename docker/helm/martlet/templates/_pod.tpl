@@ -118,6 +118,7 @@ securityContext:
     {{- end }}
   ports:
     - {name: http, containerPort: 9644}
+    - {name: metrics, containerPort: 9404}
     - {name: controller, containerPort: 9093}
     {{- if $pool.isBroker }}
     - {name: client, containerPort: 9092}
@@ -132,7 +133,7 @@ securityContext:
   {{- /* /live succeeds during log recovery and without a quorum, so neither causes a restart. */}}
   {{- range $probe, $path := dict "startupProbe" "/live" "livenessProbe" "/live" "readinessProbe" "/ready" }}
   {{ $probe }}:
-    httpGet: {path: {{ $path }}, port: http}
+    httpGet: {path: {{ $path }}, port: metrics}
     {{- get $.root.Values $probe | toYaml | nindent 4 }}
   {{- end }}
   resources:

@@ -7,7 +7,8 @@
 {{- $service := printf "%s.%s" $name .Release.Namespace -}}
 {{- $hosts := list $name $service (printf "%s.svc" $service) (printf "%s.svc.%s" $service .Values.clusterDomain) -}}
 log.dirs=/var/lib/kafka/data/logs
-http.listener=0.0.0.0:9644
+http.listener={{ if include "martlet.exposesConsole" . }}0.0.0.0{{ else }}127.0.0.1{{ end }}:9644
+metrics.listener=0.0.0.0:9404
 controller.quorum.voters={{ include "martlet.voters" . }}
 controller.listener.names=CONTROLLER
 inter.broker.listener.name=INTERNAL
@@ -21,10 +22,12 @@ share.coordinator.state.topic.replication.factor={{ $factor }}
 share.coordinator.state.topic.min.isr={{ $minISR }}
 balancer.enable={{ .Values.balancer.enabled }}
 console.enable={{ .Values.console.enabled }}
-console.allow.writes={{ .Values.console.allowWrites }}
+{{- /* The node's own `auto` would allow changes without a login on a loopback address. */}}
+console.allow.writes={{ ternary .Values.sasl.enabled .Values.console.allowWrites (eq (toString .Values.console.allowWrites) "auto") }}
 console.allowed.hosts={{ concat $hosts .Values.console.allowedHosts | join "," }}
 {{- if .Values.schemaRegistry.enabled }}
 schema.registry.listeners={{ ternary "https" "http" .Values.tls.enabled }}://0.0.0.0:8081
+schema.registry.allowed.hosts={{ concat $hosts .Values.schemaRegistry.allowedHosts | join "," }}
 {{- end }}
 {{- if .Values.rack.enabled }}
 replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector

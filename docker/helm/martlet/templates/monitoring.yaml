@@ -14,7 +14,7 @@ spec:
     matchLabels:
       {{- include "martlet.selectorLabels" . | nindent 6 }}
   podMetricsEndpoints:
-    - port: http
+    - port: metrics
       path: /metrics
       interval: {{ .Values.metrics.podMonitor.interval }}
       relabelings:

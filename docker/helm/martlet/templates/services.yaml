@@ -18,7 +18,7 @@ spec:
     - {name: client, port: 9092}
     - {name: controller, port: 9093}
     - {name: internal, port: 9094}
-    - {name: http, port: 9644}
+    - {name: metrics, port: 9404}
 ---
 # The address of the bootstrap servers, the console and the schema registry. It leads to any ready broker.
 apiVersion: v1
@@ -36,7 +36,7 @@ spec:
     app.kubernetes.io/component: broker
   ports:
     - {name: client, port: 9092, targetPort: client}
-    {{- if .Values.console.enabled }}
+    {{- if include "martlet.exposesConsole" . }}
     - {name: console, port: 9644, targetPort: http}
     {{- end }}
     {{- if .Values.schemaRegistry.enabled }}

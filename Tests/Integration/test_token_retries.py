@@ -1,0 +1,76 @@
+"""Tests that a broker's retry of CreateDelegationToken creates no second token."""
+
+import contextlib
+import socket
+import struct
+import threading
+import unittest
+
+from logins import PASSWORDS, LoginCluster
+from schema_registry import LIMIT, wait_until
+
+SASL_HANDSHAKE, SASL_AUTHENTICATE, CREATE_TOKEN, DESCRIBE_TOKENS = 17, 36, 38, 41
+CLIENT_ID = b"token-retries"
+
+
+class LossyProxy:
+    """A TCP proxy that closes the connection instead of delivering the first response to a forwarded CreateDelegationToken."""
+
+    def __init__(self, port, target):
+        self.listener, self.target, self.attempts = socket.create_server(("127.0.0.1", port)), target, 0
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        while self.listener.fileno() >= 0:
+            with contextlib.suppress(OSError):
+                broker = self.listener.accept()[0]
+                controller, is_doomed = socket.create_connection(("127.0.0.1", self.target)), threading.Event()
+                for source, destination in (broker, controller), (controller, broker):
+                    threading.Thread(target=self.copy, args=(source, destination, source is broker, is_doomed), daemon=True).start()
+
+    def copy(self, source, destination, is_request, is_doomed):
+        with source, contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                if is_request and CLIENT_ID in data:
+                    self.attempts += 1
+                    if self.attempts == 1:
+                        is_doomed.set()
+                elif not is_request and is_doomed.is_set():
+                    break
+                destination.sendall(data)
+            destination.shutdown(socket.SHUT_RDWR)
+
+
+class TokenRetries(unittest.TestCase):
+    def call(self, key, body):
+        """Sends version 1 of a request, and returns the body of the response after its error code."""
+        frame = struct.pack(">hhih", key, 1, 1, len(CLIENT_ID)) + CLIENT_ID + body
+        self.connection.sendall(struct.pack(">i", len(frame)) + frame)
+        response = self.stream.read(int.from_bytes(self.stream.read(4), "big"))
+        self.assertEqual(response[4:6], b"\0\0")
+        return response[6:]
+
+    def test_a_lost_response_of_the_controller_does_not_create_a_second_token(self):
+        cluster = self.enterContext(LoginCluster(2, delegation_token_secret_key="between nodes"))
+        proxy = LossyProxy(cluster.port_base + 50, cluster.controller_port(1))
+        self.addCleanup(proxy.listener.close)
+        cluster.nodes[1].write_config(controller_quorum_voters=f"1@127.0.0.1:{cluster.controller_port(1)}")
+        cluster.nodes[2].write_config(process_roles="broker", listeners=f"SASL://127.0.0.1:{cluster.port(2)}",
+                                      controller_quorum_voters=f"1@127.0.0.1:{cluster.port_base + 50}")
+        cluster.start(120)
+        self.connection = self.enterContext(socket.create_connection(("127.0.0.1", cluster.port(2)), LIMIT))
+        self.stream = self.enterContext(self.connection.makefile("rb"))
+        login = f"\0ann\0{PASSWORDS['ann']}".encode()
+        self.call(SASL_HANDSHAKE, struct.pack(">h5s", 5, b"PLAIN"))
+        self.call(SASL_AUTHENTICATE, struct.pack(">i", len(login)) + login)
+        # The first request is sent to the controller twice. The second request is identical, but asks for another token.
+        for expected in 1, 2:
+            # The token ID precedes the HMAC of 64 bytes with its length, and the throttle time.
+            token_id = self.call(CREATE_TOKEN, struct.pack(">iq", 0, -1))[-94:-72]
+            wait_until(lambda: token_id in self.call(DESCRIBE_TOKENS, struct.pack(">i", -1)), "the token")
+            self.assertEqual(int.from_bytes(self.call(DESCRIBE_TOKENS, struct.pack(">i", -1))[:4], "big"), expected)
+        self.assertEqual(proxy.attempts, 3)
+
+
+if __name__ == "__main__":
+    unittest.main()
