@@ -2,6 +2,7 @@
 
 import base64
 import concurrent.futures
+import contextlib
 import http.client
 import json
 import os
@@ -91,7 +92,14 @@ class CrossSite(unittest.TestCase):
     def test_a_page_cannot_read_topic_names_from_the_metrics_after_dns_rebinding(self):
         self.cluster.create_topic("payroll")
         wait_until(lambda: "payroll" in self.cluster.nodes[1].metrics(), "the series of the topic")
-        self.assertNotIn("payroll", send(self.cluster.http_port(1), "GET", "/metrics", Host="evil.example", **BROWSER)[2])
+        # After a request for the console, the console's server handles the connection.
+        for paths in ["/api/session", "/metrics"], ["/metrics"]:
+            with self.subTest(paths), contextlib.closing(
+                    http.client.HTTPConnection("127.0.0.1", self.cluster.http_port(1), timeout=LIMIT)) as connection:
+                for path in paths:
+                    connection.request("GET", path, headers={"Host": "evil.example", **BROWSER})
+                    page = connection.getresponse().read().decode()
+                self.assertEqual(("payroll" in page, "kafka_server_" in page), (False, True))
 
 
 class WithAuthentication(unittest.TestCase):
@@ -155,6 +163,19 @@ class WithAuthentication(unittest.TestCase):
             self.assertIn("\nkafka_server_replicamanager_underreplicatedpartitions", page)
             self.assertIn("metrics.listener", page.splitlines()[0])
         self.assertEqual([send(self.metrics_port, "GET", path)[0] for path in ("/ready", "/api/session")], [200, 404])
+
+    def test_no_response_log_line_or_metric_of_the_node_contains_a_password(self):
+        self.cluster.tool("configs", "--alter", "--entity-type", "broker-loggers", "--entity-name", "1", "--add-config",
+                          "root=DEBUG", **ADMIN)
+        self.addCleanup(self.cluster.tool, "configs", "--alter", "--entity-type", "broker-loggers", "--entity-name", "1",
+                        "--add-config", "root=INFO", **ADMIN)
+        users = [":".join(NODE), "ann:guessed-secret"]
+        texts = [send(self.admin.port, "PUT", "/config/logged", {}, user, source="127.0.0.4")[2] for user in users]
+        texts += [self.cluster.tool("configs", "--describe", "--broker", "1", "--all", **ADMIN).stdout,
+                  send(self.metrics_port, "GET", "/metrics")[2]]
+        wait_until(lambda: "registryLoginFailed user=ann peer=127.0.0.4" in read_log(self.node), "the log line")
+        secrets = [NODE[1], "guessed-secret", *PASSWORDS.values(), *(base64.b64encode(user.encode()).decode() for user in users)]
+        self.assertEqual([secret for secret in secrets for text in [*texts, read_log(self.node)] if secret in text], [])
 
     def test_a_context_is_hidden_unless_the_user_may_describe_one_of_its_subjects(self):
         self.admin.register(":.merger:s", '"int"')

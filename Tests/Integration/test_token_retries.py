@@ -20,6 +20,11 @@ class LossyProxy:
         self.listener, self.target, self.attempts = socket.create_server(("127.0.0.1", port)), target, 0
         threading.Thread(target=self.accept, daemon=True).start()
 
+    def close(self):
+        # Closing alone would not end a blocked `accept`, which keeps the port in use.
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+
     def accept(self):
         while self.listener.fileno() >= 0:
             with contextlib.suppress(OSError):
@@ -53,10 +58,12 @@ class TokenRetries(unittest.TestCase):
     def test_a_lost_response_of_the_controller_does_not_create_a_second_token(self):
         cluster = self.enterContext(LoginCluster(2, delegation_token_secret_key="between nodes"))
         proxy = LossyProxy(cluster.port_base + 50, cluster.controller_port(1))
-        self.addCleanup(proxy.listener.close)
-        cluster.nodes[1].write_config(controller_quorum_voters=f"1@127.0.0.1:{cluster.controller_port(1)}")
-        cluster.nodes[2].write_config(process_roles="broker", listeners=f"SASL://127.0.0.1:{cluster.port(2)}",
-                                      controller_quorum_voters=f"1@127.0.0.1:{cluster.port_base + 50}")
+        self.addCleanup(proxy.close)
+        address = f"127.0.0.1:{cluster.port_base + 50}"
+        cluster.nodes[1].write_config(controller_quorum_voters=f"1@{address}",
+                                      advertised_listeners=f"SASL://127.0.0.1:{cluster.port(1)},CONTROLLER://{address}")
+        cluster.nodes[2].write_config(controller_quorum_voters=f"1@{address}", process_roles="broker",
+                                      listeners=f"SASL://127.0.0.1:{cluster.port(2)}")
         cluster.start(120)
         self.connection = self.enterContext(socket.create_connection(("127.0.0.1", cluster.port(2)), LIMIT))
         self.stream = self.enterContext(self.connection.makefile("rb"))
