@@ -19,7 +19,7 @@ public struct HTTPRejection: Error, Hashable, Sendable {
 
     init(_ reason: Reason, _ message: String) { (self.reason, self.message) = (reason, message) }
 
-    /// Returns the rejection of a login that `LoginThrottle` has refused.
+    /// Returns the rejection of a login that `LoginThrottle` does not admit.
     public static func tooManyFailedLogins(retryAfter: Duration) -> HTTPRejection {
         HTTPRejection(
             .tooManyFailedLogins(retryAfter: retryAfter),

@@ -30,7 +30,7 @@ public struct OriginPolicy: Sendable {
 
     /// The length of the longest DNS name with a port.
     private static let authorityBytesMax = 260
-    /// The domains in which nobody can register a name in the public DNS.
+    /// The domains that the public DNS does not contain.
     private static let privateDomains = [".localhost", ".internal", ".svc", ".cluster.local"]
     /// Headers that only browsers send. A page can replace `User-Agent`, but it cannot remove `Accept-Language`.
     private static let browserHeaders = ["Accept-Language", "Origin", "Referer", "Sec-Fetch-Site"]

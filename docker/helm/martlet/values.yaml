@@ -92,7 +92,7 @@ schemaRegistry:
   # Host names at which browsers reach the registry, in addition to the names of the Service.
   allowedHosts: []
 
-# Each list has entries of a NetworkPolicy's `from`. An empty list admits nobody.
+# Each list has entries of a NetworkPolicy's `from`. An empty list admits no source.
 networkPolicy:
   # Creates a NetworkPolicy. It has an effect only if the cluster's network plug-in enforces such policies.
   enabled: true

@@ -85,7 +85,7 @@ public struct RegistryRequest: Sendable {
         route.cost == .expensive || parameter("format")?.isEmpty == false
     }
 
-    /// True if the request asks for a change. Look-ups and compatibility checks use POST, but change nothing.
+    /// True if the request can change the registry. Look-ups and compatibility checks use POST, but change nothing.
     public var isChange: Bool {
         guard http.method == "POST" else { return http.method == "PUT" || http.method == "DELETE" }
         let path = http.segments.dropFirst(context == nil ? 0 : 2)
