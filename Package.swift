@@ -547,7 +547,7 @@ let tools: [Target] = [
             "Bytes", "Model", "Ports", "TextFormats", "Wire", "WireMessages", "Configuration",
             "Metadata", "LogStorage", "Platform", "Networking", "Client", "ClientAdmin",
             "ClientSetup", "Diagnostics", "ToolIO", "ToolKit", "StorageTools", "RegistryServer",
-            "Telemetry", "Balancing",
+            "Telemetry", "Balancing", "Records",
         ], optimize: .buildTime),
     module(
         "ConnectTools", in: "Tools",
@@ -737,7 +737,7 @@ let unitTests: [Target] = [
         uses: [
             "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Records",
             "Metadata", "Shares", "Client", "ServerCore", "Coordinators", "ShareDelivery",
-            "RequestDispatch", "Broker", "SimulatedIO", "Simulation", "TestSupport",
+            "RequestDispatch", "Broker", "SimulatedIO", "Simulation", "TestSupport", "LogStorage",
         ]),
     tests(
         "ConnectCoreTests", in: "Connect", uses: ["Bytes", "Model", "ConnectAPI", "ConnectCore"]),

@@ -71,6 +71,13 @@ extension MetricCatalog {
     public static let differingSegments = MetricDefinition(
         "martlet_log_differing_segments", .gauge,
         "Segments with valid checksums whose batches differ from the leader's.")
+    public static let setAsideEntries = MetricDefinition(
+        "martlet_set_aside_entries", .gauge, labels: ["impact"],
+        "Logs or parts of logs that the node has set aside: committed, possibly-committed or no-loss."
+    )
+    public static let setAsideBytes = MetricDefinition(
+        "martlet_set_aside_bytes", .gauge, labels: ["impact"],
+        "Disk space of the set-aside entries, in bytes.")
 
     static let storageTable: [MetricDefinition] = [
         logSize, flushes, flushedFiles, fullDirectories, stalledDirectories, offlineDirectories,
@@ -79,5 +86,6 @@ extension MetricCatalog {
         maxDirtyPercent, uncleanablePartitions, maxCompactionDelay, cleanerRecopyPercent,
         maxCleanTime, cleanings, cleanerBytes,
         scrubbedBytes, repairedSegments, corruptSegments, differingSegments,
+        setAsideEntries, setAsideBytes,
     ]
 }

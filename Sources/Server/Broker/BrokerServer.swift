@@ -28,6 +28,7 @@ public final class BrokerServer: Sendable {
     let listenerShard: LoopBound<Shard>?
     let cluster: LoopBound<ControlPlane>
     private let logMaintenance: LoopBound<LogMaintenanceScheduler>
+    private let setAsideMonitor: SetAsideMonitor
     private let socketServer: SocketServer
     let metricsListener: MetricsServer?
 
@@ -101,6 +102,7 @@ public final class BrokerServer: Sendable {
         do throws(StartError) {
             try socketServer.start()
             metricsListener = try Self.listenForMetrics(node, shards, brokerStorage)
+            setAsideMonitor = SetAsideMonitor(node: node, directories: checked.directories)
             storage = try NodeStorage.open(
                 checked, world: node.world, log: node.logging.log("storage"))
             controlPlane = try Self.makeControlPlane(
@@ -141,7 +143,7 @@ public final class BrokerServer: Sendable {
         let loading = StartupLogLoader(
             node: node, shards: group.logReceivers, directories: directories,
             now: node.world.dataLoops[0].wallTime
-        ) { outcome in
+        ) { [setAsideMonitor] outcome in
             cluster.post { controlPlane in
                 node.remainingLogCount = 0
                 if let fault = outcome.errorMessage {
@@ -151,6 +153,7 @@ public final class BrokerServer: Sendable {
                 // Persist any data loss before rewriting the checkpoints, which are the evidence of that loss.
                 controlPlane.logsLoaded(after: outcome.previousRun)
                 logMaintenance.take().start()
+                setAsideMonitor.start()
             }
         }
         cluster.post { controlPlane in
@@ -298,6 +301,7 @@ public final class BrokerServer: Sendable {
     public func stop(_ done: @escaping @Sendable () -> Void) {
         let logMaintenance = logMaintenance
         let (socketServer, metricsListener) = (socketServer, metricsListener)
+        setAsideMonitor.stop()
         node.log.info("stopping", ["node": node.configuration.nodeID.rawValue])
         cluster.post { controlPlane in
             let epoch = controlPlane.lifecycle?.epoch ?? .none

@@ -90,6 +90,7 @@ final class NodeStorage {
                 now: world.dataLoops[0].wallTime)
             metadata.reserve = metadataDirectory.handle.reserve
             let opening = metadata.log.recoveryReport
+            for entry in opening.setAside { log.recordsSetAside(entry) }
             if opening.truncatedBytes > 0 || opening.segmentsRemoved > 0 {
                 // A torn last write is normal after a power loss. Anything more is corruption, which a controller can
                 // repair from the other controllers if there are any.

@@ -106,6 +106,7 @@ package final class MetadataPublisher {
                 "metadata replay failed at \(position.lastOffset.rawValue): \(error)")
         }
         replayedOffset = position.lastOffset
+        node.replicaHistory.record(records, image: replay.latest, node: node.configuration.nodeID)
         hasACLChanges = hasACLChanges || records.contains(where: \.changesAcls)
         if records.contains(where: {
             $0.changesDynamicConfigs(of: node.configuration.nodeID) && !$0.configuresBalancer

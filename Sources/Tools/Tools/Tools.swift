@@ -75,7 +75,10 @@ public enum Tools {
         ("Control access", [AclCommand.self, DelegationTokenCommand.self]),
         (
             "Inspect stored data",
-            [DumpLogSegments.self, MetadataShell.self, ReplicaVerificationTool.self]
+            [
+                DumpLogSegments.self, MetadataShell.self, SetAsideCommand.self,
+                ReplicaVerificationTool.self,
+            ]
         ),
         (
             "Benchmark and test",

@@ -10,6 +10,7 @@ package enum ClusterChecks {
             quorumLoss, checkListeners, checkIsolatedBrokers, checkLogDirectories, checkQuorum,
             unknownTopics, checkOfflinePartitions,
             checkUnderReplicatedPartitions, checkReplicationSettings, checkClockSkew,
+            checkSetAsideRecords,
         ]
         return checks.flatMap { $0(snapshot) }
     }

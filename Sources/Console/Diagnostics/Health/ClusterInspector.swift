@@ -37,6 +37,8 @@ package struct ClusterInspector: Sendable {
             snapshot.replicationConfigs.append(
                 .init(broker: node.id, settings: await replicationConfigs(of: node.id)))
         }
+        snapshot.setAsideRecords = await BrokerSetAsideRecords.fetch(
+            from: snapshot.reachableBrokers.map(\.id), using: admin)
         do {
             snapshot.topics = try await topics()
             snapshot.maxTimestamps = await maxTimestamps(snapshot)

@@ -64,6 +64,7 @@ package struct ClusterSnapshot: Sendable {
     /// The replicas that ongoing reassignments are adding.
     package var addingReplicas: [TopicPartition: Set<BrokerID>] = [:]
     package var directories: [BrokerLogDirectories] = []
+    package var setAsideRecords: [BrokerSetAsideRecords] = []
     package var replicationConfigs: [BrokerReplicationConfigs] = []
     /// The largest record timestamp of each partition for which a broker returned one.
     package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []

@@ -15,6 +15,7 @@ final class Identity: Sendable {
     let registry: RegistryConnection?
     /// The input of the checks of `martlet doctor`.
     let doctor: Cached<ClusterProbe.Outcome>
+    let setAsideFindings: Cached<[HealthFinding]>
 
     init(_ configuration: ClientConfiguration, runtime: ClientRuntime, _ settings: ConsoleSettings)
     {
@@ -39,6 +40,22 @@ final class Identity: Sendable {
         doctor = Cached(maxAge: .seconds(10)) { () throws(ClientError) in
             await Self.inspect(view)
         }
+        setAsideFindings = Cached(maxAge: .seconds(5)) { () throws(ClientError) in
+            try await Self.findSetAsideRecords(view)
+        }
+    }
+
+    private static func findSetAsideRecords(_ view: ClusterView) async throws(ClientError)
+        -> [HealthFinding]
+    {
+        let brokers = try await view.topology.value().brokers.filter(\.isUp).map { BrokerID($0.id) }
+        // Requests to a failed broker would delay the user's other requests on a shared client.
+        var client = view.configuration
+        client.operationTimeout = .seconds(3)
+        let admin = Admin(client, runtime: view.runtime)
+        let responses = await BrokerSetAsideRecords.fetch(from: brokers, using: admin)
+        await admin.close()
+        return ClusterChecks.setAsideFindings(responses)
     }
 
     private static func inspect(_ view: ClusterView) async -> ClusterProbe.Outcome {

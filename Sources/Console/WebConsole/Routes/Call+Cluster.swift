@@ -189,7 +189,7 @@ extension Call {
         ])
     }
 
-    private static func json(of finding: HealthFinding) -> JSONValue {
+    static func json(of finding: HealthFinding) -> JSONValue {
         object([
             "severity": finding.severity.rawValue, "check": finding.check,
             "problem": finding.problem, "evidence": finding.evidence, "remedy": finding.remedy,

@@ -67,6 +67,7 @@ struct Route: Sendable {
         router.add("GET", "/api/cluster", Route(effect: .read) { try await $0.cluster() })
         get("timeline") { try await $0.timeline() }
         get("doctor") { try await $0.doctor() }
+        get("set-aside") { try await $0.setAsideRecords() }
         router.add(
             "GET", "/api/explain", Route(effect: .scan) { .init(json: try await $0.explain()) })
         get("broker") { try await $0.broker() }

@@ -115,6 +115,10 @@ extension Settings {
             .double(
                 "log.scrub.io.max.bytes.per.second", 10_485_760, update: .clusterWide,
                 "Martlet only. Maximum read rate of scrubbing, including reads from leaders."),
+            .long(
+                "log.set.aside.retention.ms", 604_800_000, valid: .atLeast(-1),
+                "Martlet only. How long a node keeps records that it removed from a log without a user's "
+                    + "request, or -1 for no limit. With 0, the node deletes them."),
             .int(
                 "log.segment.bytes", 1_073_741_824, valid: .atLeast(1_048_576),
                 update: .clusterWide,

@@ -27,26 +27,3 @@ public struct LogCheckpointState: Hashable, Sendable {
         self.cleanedUpTo = cleanedUpTo
     }
 }
-
-/// A summary of what was found and repaired while a log was opened, for the server log.
-public struct LogRecoveryReport: Hashable, Sendable {
-    /// True if log recovery ran.
-    public var wasRecovered = false
-    /// The number of bytes that were truncated because they were not valid batches.
-    public var truncatedBytes = 0
-    /// A description of the first invalid data that log recovery found, or nil if it found none.
-    public var firstCorruption: String?
-    /// The offset of the first corrupt batch that log recovery kept. Recovery does not truncate a batch that had been
-    /// synced.
-    public var firstRetainedCorruptOffset: Offset?
-    /// The number of segments that were removed because they followed a truncation point or an offset gap.
-    public var segmentsRemoved = 0
-    /// True if recovery found and accepted offset gaps between segments.
-    public var hasGaps = false
-    /// True if the log ends below its recovery point. Synced data was lost, which a power failure cannot explain.
-    public var hasLostSyncedData = false
-    /// Corrupt or leftover files that were removed or rebuilt.
-    public var repairedFiles: [String] = []
-
-    public init() {}
-}

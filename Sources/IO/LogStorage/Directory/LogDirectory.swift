@@ -203,7 +203,8 @@ public final class LogDirectory: Sendable {
             case .deleted: contents.deleted.append(full)
             case .metadata: break
             case .future(let partition, _): contents.futures.append((partition, full))
-            case .stray, .other: contents.ignored.append(full)
+            case .stray, .other:
+                if entry.name != LogDirectoryName.setAsideStore { contents.ignored.append(full) }
             }
         }
         contents.files.sort()

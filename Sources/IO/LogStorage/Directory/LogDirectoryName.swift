@@ -18,6 +18,8 @@ public enum LogDirectoryName: Hashable, Sendable {
     static let deletedSuffix = "-delete"
     static let futureSuffix = "-future"
     static let straySuffix = "-stray"
+    /// The name of the directory of `SetAsideStore`.
+    static let setAsideStore = "__cluster_metadata-1.set-aside-stray"
     /// The maximum length of a file name.
     static let lengthMax = 255
 

@@ -6,6 +6,11 @@ enum PathName {
         return slash == path.startIndex ? "/" : String(path[..<slash])
     }
 
+    /// Returns the last component of `path`.
+    static func name(of path: String) -> String {
+        path.lastIndex(of: "/").map { String(path[path.index(after: $0)...]) } ?? path
+    }
+
     static func join(_ directory: String, _ name: String) -> String {
         directory.hasSuffix("/") ? directory + name : directory + "/" + name
     }

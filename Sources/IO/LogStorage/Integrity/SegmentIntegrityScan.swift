@@ -38,8 +38,8 @@ public struct SegmentIntegrityScan: Sendable {
     public let baseOffset: Offset
     public let nextOffset: Offset
     let size: Int
-    private let path: String
-    private let fileSystem: any FileSystem
+    let path: String
+    let fileSystem: any FileSystem
     private var file: (any File)?
     private var position = 0
     private var expected: Offset
@@ -48,7 +48,7 @@ public struct SegmentIntegrityScan: Sendable {
     private let transactionsPath: String
     private var transactions: TransactionIndexVerifier
     private var maxTimestamp = Timestamp.none
-    private let epochs: LeaderEpochCache
+    let epochs: LeaderEpochCache
     /// The start offset of the previously scanned batch. The scan trusts that batch's offsets only once the next batch
     /// is found not to overlap them.
     private var previous: Offset

@@ -13,7 +13,7 @@ extension PartitionLog {
     /// The longest time that written data is assumed to wait for an fsync. Recovery uses it to distinguish a torn write
     /// from corruption.
     private static let unsyncedMax = Duration.seconds(60)
-    private static let sectorBytes = 512
+    static let sectorBytes = 512
     /// The minimum number of consecutive zero bytes that indicates an unwritten disk sector. A valid batch can have
     /// fewer at a sector boundary, because its offset and length fields start with zeros.
     private static let zerosMin = 16
@@ -45,7 +45,8 @@ extension PartitionLog {
     private static func findValidBatches(
         in file: any File, from position: Int, to end: Int
     ) throws(LogError) -> (start: Int, first: Timestamp, last: Timestamp)? {
-        guard let start = try firstBatch(in: file, from: position, to: end) else { return nil }
+        guard let start = try BatchSearch(file: file, end: end).firstValidBatch(from: position)
+        else { return nil }
         var scanner = BatchScanner(file, from: start, to: end, window: LogLimits.headerWindow)
         var times: [Timestamp] = []
         while let header = try scanner.header() {
@@ -54,37 +55,6 @@ extension PartitionLog {
         }
         guard let first = times.first, let last = times.last else { return nil }
         return (start, first, last)
-    }
-
-    private static func firstBatch(
-        in file: any File, from begin: Int, to end: Int
-    ) throws(LogError) -> Int? {
-        var position = begin
-        while position + RecordBatchHeader.size <= end {
-            let window = try file.readExactly(
-                at: Int64(position), count: min(LogLimits.scanWindow, end - position))
-            let places = 0...(window.count - RecordBatchHeader.size)
-            for at in places where window[at + RecordBatchHeader.FieldOffset.magic] == 2 {
-                if try isBatch(in: file, at: position + at, end) { return position + at }
-            }
-            position += places.count
-        }
-        return nil
-    }
-
-    private static func isBatch(
-        in file: any File, at position: Int, _ end: Int
-    ) throws(LogError) -> Bool {
-        var scanner = BatchScanner(
-            file, from: position, to: end, window: RecordBatchHeader.size)
-        guard let header = try scanner.header() else { return false }
-        do throws(LogError) {
-            return try scanner.batch(header).isCRCValid()
-        } catch .corruptBatch {
-            return false
-        } catch {
-            throw error
-        }
     }
 
     /// Returns true if `range` contains only zeros within some disk sector, which indicates that the sector was never

@@ -12,13 +12,14 @@ extension PartitionLog {
     /// Blocks on disk I/O. After an unclean shutdown, this method reads all batches above the recovery point.
     /// - Parameters:
     ///   - topicID: the topic id that `partition.metadata` must contain, or nil to accept the stored id.
+    ///   - salvage: how recovery preserves corrupt data. Nil is for a copy whose records exist in another log.
     ///   - progress: called with the number of segments that remain to be opened or recovered.
     /// - Throws: `topicIDMismatch`, `oldFormat`, `midLogCorruption` or `.file`. Other corruption is repaired and
     ///   reported in `recoveryReport`.
     public static func open(
         _ partition: TopicPartition, topicID: TopicID?, in directory: String,
         configuration: LogConfiguration = LogConfiguration(),
-        history: LogCheckpointState = LogCheckpointState(),
+        history: LogCheckpointState = LogCheckpointState(), salvage: SalvagePolicy? = nil,
         on fileSystem: any FileSystem, now: Timestamp, progress: ((Int) -> Void)? = nil
     ) throws(LogError) -> PartitionLog {
         let log = PartitionLog(
@@ -33,6 +34,7 @@ extension PartitionLog {
             if error.kind == .notFound { return log }
             throw .file(error)
         }
+        log.salvagePolicy = salvage
         log.openingProgress = progress
         defer { log.openingProgress = nil }
         let names = entries.filter { !$0.isDirectory }.map(\.name)
@@ -85,6 +87,9 @@ extension PartitionLog {
     ) throws(LogError) {
         hasTruncationMarker = names.contains(Self.truncationMarker)
         copiedUpTo = Self.copiedEnd(in: names)
+        gapOffset = Self.gapOffset(in: names)
+        // The previous process may have stopped before it reported the loss.
+        recoveryReport.hasRemovedCorruptRecords = gapOffset != nil
         let files = try removeLeftoverFiles(names)
         try loadEpochs()
         let bases = files.filter { $0.kind == .log }.map(\.offset).sorted()
@@ -99,7 +104,7 @@ extension PartitionLog {
                 now: now)
         }
         snapshots = files.filter { $0.kind == .producerSnapshot }.map(\.offset).sorted()
-        let checkedFrom = try openSegments(history)
+        let checkedFrom = try openSegments(history, now: now)
         try rebuildEpochs()
         try initializeOffsets(history, now)
         cleanedUpTo = min(cleanedUpTo, logEndOffset)
@@ -132,7 +137,9 @@ extension PartitionLog {
     private func initializeOffsets(_ history: LogCheckpointState, _ now: Timestamp) throws(LogError)
     {
         let wasTruncated = hasTruncationMarker && recoveryReport.truncatedBytes == 0
-        recoveryReport.hasLostSyncedData = logEndOffset < history.recoveryPoint && !wasTruncated
+        recoveryReport.hasLostSyncedData =
+            logEndOffset < history.recoveryPoint && !wasTruncated
+            || recoveryReport.hasRemovedCorruptRecords
         logStartOffset = max(history.logStartOffset, segments[0].baseOffset)
         if logStartOffset > logEndOffset {
             // The log ends below its checkpointed start offset, so all remaining records count as deleted.

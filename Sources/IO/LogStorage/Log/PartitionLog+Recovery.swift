@@ -7,12 +7,12 @@ extension PartitionLog {
     /// Opens all segments. Segments below the recovery point, and all segments after a clean shutdown, are opened
     /// without verification. The others are verified batch by batch.
     ///
-    /// The first corrupt batch above the recovery point ends the log, because it may be a torn write.
+    /// A torn write above the recovery point ends the log. `SalvagePolicy` determines what happens at other damage.
     /// Verification begins at an index entry, which may lie far below the recovery point. A batch there was
     /// synced, so a CRC mismatch is not a torn write: recovery keeps the batch for the scrubber to repair.
     ///
     /// Returns the offset at which verification started, or nil if no segment was verified.
-    func openSegments(_ history: LogCheckpointState) throws(LogError) -> Offset? {
+    func openSegments(_ history: LogCheckpointState, now: Timestamp) throws(LogError) -> Offset? {
         var index = 0
         var checkedFrom: Offset?
         while index < segments.count {
@@ -30,14 +30,31 @@ extension PartitionLog {
             let from = history.wasCleanShutdown ? segment.baseOffset : history.recoveryPoint
             recoveryReport.wasRecovered = true
             let fileSize = try segment.resume(at: from)
-            checkedFrom = checkedFrom ?? segment.nextOffset
-            guard try recover(segment, upTo: fileSize, next: next, history) else {
+            checkedFrom = min(checkedFrom ?? segment.nextOffset, segment.nextOffset)
+            let epochsBefore = epochs
+            switch try recover(segment, upTo: fileSize, next: next, history, now: now) {
+            case .logContinues: index += 1
+            case .logEnds:
                 try removeSegments(after: index)
-                break
+                return checkedFrom
+            case .fileChanged:
+                epochs = epochsBefore
+                segments[index] = Segment(
+                    at: segment.baseOffset, in: directory, on: fileSystem, isOnDisk: true,
+                    hasTransactionIndex: fileSystem.exists(segment.path(.transactionIndex)),
+                    now: now)
             }
-            index += 1
         }
         return checkedFrom
+    }
+
+    /// The result of verifying one segment.
+    private enum SegmentOutcome {
+        case logContinues
+        /// The log ends in this segment, so the later segments must be removed.
+        case logEnds
+        /// Recovery has repaired the segment file, and must verify it again.
+        case fileChanged
     }
 
     private func openTrusted(_ segment: Segment, next: Offset?) throws(LogError) -> Bool {
@@ -45,40 +62,74 @@ extension PartitionLog {
         return try segment.openSealed(nextOffset: next, configuration)
     }
 
-    /// Verifies a segment's batches during log recovery, from the position set by `resume`. Returns false if the log
-    /// ends in this segment, so that the later segments must be removed.
+    /// Verifies a segment's batches during log recovery, from the position set by `resume`.
     private func recover(
-        _ segment: Segment, upTo fileSize: Int, next: Offset?, _ history: LogCheckpointState
-    ) throws(LogError) -> Bool {
+        _ segment: Segment, upTo fileSize: Int, next: Offset?, _ history: LogCheckpointState,
+        now: Timestamp
+    ) throws(LogError) -> SegmentOutcome {
         if epochs.truncateEnd(at: segment.nextOffset) { flushState.epochsChanged += 1 }
-        var checked = try segment.check(upTo: fileSize, configuration) { updateEpochCache(of: $0) }
-        // After a truncation, the checkpoint file may hold a recovery point above the end of the active segment.
-        while case .crcMismatch? = checked.batchError, next != nil || !hasTruncationMarker,
-            let kept = try segment.skipCorruptBatch(
-                upTo: fileSize, next: next, synced: history.recoveryPoint)
-        {
+        var (checked, repair) = try verify(segment, upTo: fileSize, next: next)
+        var failure: VerificationFailure {
+            VerificationFailure(
+                segment: segment, repair: repair, history: history, now: now,
+                wasTruncated: hasTruncationMarker)
+        }
+        while checked.bytesToTruncate > 0 || segment.nextOffset > next ?? segment.nextOffset {
+            if try repairHeader(failure) { return .fileChanged }
+            // After a truncation, the checkpoint file may hold a recovery point above the end of the active segment.
+            guard case .crcMismatch? = checked.batchError, next != nil || !hasTruncationMarker,
+                let kept = try segment.skipCorruptBatch(
+                    upTo: fileSize, next: next, synced: history.recoveryPoint)
+            else { break }
             updateEpochCache(of: kept)
             recoveryReport.firstRetainedCorruptOffset =
                 recoveryReport.firstRetainedCorruptOffset ?? kept.baseOffset
-            checked = try segment.check(upTo: fileSize, configuration) { updateEpochCache(of: $0) }
+            (checked, repair) = try verify(segment, upTo: fileSize, next: next)
         }
         if checked.bytesToTruncate > 0 || next.map({ segment.nextOffset < $0 }) ?? false {
             try rejectMidLogCorruption(behind: segment, upTo: fileSize)
         }
         if checked.bytesToTruncate > 0 {
-            try segment.truncateFile(to: segment.size)
-            recoveryReport.truncatedBytes += checked.bytesToTruncate
             recoveryReport.firstCorruption =
                 recoveryReport.firstCorruption ?? checked.batchError.map { "\($0)" }
+            if try skipCorruptBytes(failure) { return .fileChanged }
+            try setAsideRemainder(failure)
+            try segment.truncateFile(to: segment.size)
+            recoveryReport.truncatedBytes += checked.bytesToTruncate
+            return next == nil ? .logContinues : .logEnds
         }
-        guard let next else { return true }
+        guard let next else { return .logContinues }
         let compactedEnd = max(history.cleanedUpTo, copiedUpTo ?? .zero)
         let isGap = segment.nextOffset < next && next > compactedEnd && !history.allowsOffsetGaps
-        guard checked.bytesToTruncate == 0, segment.nextOffset <= next, !isGap else { return false }
+        guard segment.nextOffset <= next, !isGap else {
+            try setAsideRemainder(failure)
+            return .logEnds
+        }
         if segment.nextOffset < next { recoveryReport.hasGaps = true }
         try addToNextFlush(try segment.seal(), of: segment)
         segment.nextOffset = next
-        return true
+        return .logContinues
+    }
+
+    /// Verifies batches up to the first invalid batch. Returns the result, and the context for repairing that batch.
+    private func verify(
+        _ segment: Segment, upTo fileSize: Int, next: Offset?
+    ) throws(LogError) -> (Segment.VerificationResult, BatchHeaderRepair) {
+        var beforeLast: BatchHeaderRepair.VerifiedBatch?
+        var last: BatchHeaderRepair.VerifiedBatch?
+        var (position, expected) = (segment.size, segment.nextOffset)
+        let checked = try segment.check(upTo: fileSize, configuration) { header in
+            updateEpochCache(of: header)
+            beforeLast = last
+            last = BatchHeaderRepair.VerifiedBatch(
+                position: position, header: header, expectedOffset: expected)
+            (position, expected) = (position + header.sizeInBytes, header.nextOffset)
+        }
+        let repair = BatchHeaderRepair(
+            search: BatchSearch(file: try segment.file(), end: fileSize), position: position,
+            expectedOffset: expected, preceding: [beforeLast, last].compactMap { $0 },
+            nextSegmentOffset: next)
+        return (checked, repair)
     }
 
     private func removeSegments(after index: Int) throws(LogError) {

@@ -17,8 +17,13 @@ extension PartitionLog {
     /// Removes all records at and above `offset`. If `offset` is inside a batch, the whole batch is removed.
     ///
     /// Returns true if any records were removed. Blocks briefly on disk I/O if segments are deleted.
+    ///
+    /// - Parameter destination: the directory of a completed `SetAsideCopyTask` for `tail(from: offset)`. Whole
+    ///   segments are moved there instead of being deleted.
     @discardableResult
-    public func truncate(to offset: Offset, now: Timestamp) throws(LogError) -> Bool {
+    public func truncate(
+        to offset: Offset, now: Timestamp, movingSegmentsTo destination: String? = nil
+    ) throws(LogError) -> Bool {
         try checkOpen()
         precondition(offset >= .zero, "the offset must not be negative")
         guard offset < logEndOffset else {
@@ -27,7 +32,7 @@ extension PartitionLog {
             return false
         }
         guard offset >= segments[0].baseOffset else {
-            try truncateFully(andStartAt: offset, now: now)
+            try truncateFully(andStartAt: offset, now: now, movingSegmentsTo: destination)
             return true
         }
         try endCleaning()
@@ -36,9 +41,11 @@ extension PartitionLog {
         let last = segmentIndex(for: offset)
         let removed = segments.count - 1 > last
         while segments.count - 1 > last {
+            try moveLogFile(of: active, to: destination)
             try removeFiles(of: active)
             segments.removeLast()
         }
+        if removed { try syncDestination(destination) }
         if removed { try syncDirectory() }
         try active.truncate(to: offset)
         updateStateAfterTruncation(to: logEndOffset)
@@ -49,7 +56,12 @@ extension PartitionLog {
 
     /// Removes all records and restarts the log at `offset`. Blocks briefly on disk I/O. If the log's directory has not
     /// been synced yet, the durable offset stays at zero until the next flush.
-    public func truncateFully(andStartAt offset: Offset, now: Timestamp) throws(LogError) {
+    ///
+    /// - Parameter destination: the directory of a completed `SetAsideCopyTask` for `wholeLog`, which receives the
+    ///   segments.
+    public func truncateFully(
+        andStartAt offset: Offset, now: Timestamp, movingSegmentsTo destination: String? = nil
+    ) throws(LogError) {
         try checkOpen()
         precondition(offset >= .zero, "the offset must not be negative")
         try endCleaning()
@@ -63,7 +75,11 @@ extension PartitionLog {
         let wasOnDisk = isOnDisk
         let isWanted = wasOnDisk || offset > .zero
         if isWanted, !hasSameBaseOffset { try createSegmentFile(segment) }
-        for old in segments.reversed() where old.isOnDisk { try removeFiles(of: old) }
+        for old in segments.reversed() where old.isOnDisk {
+            try moveLogFile(of: old, to: destination)
+            try removeFiles(of: old)
+        }
+        try syncDestination(destination)
         if hasSameBaseOffset { try createSegmentFile(segment) }
         segments = [segment]
         logStartOffset = offset

@@ -56,6 +56,11 @@ public final class PartitionLog {
 
     /// Called while the log is being opened, with the number of segments that remain to be opened or recovered.
     var openingProgress: ((Int) -> Void)?
+    /// The policy for corrupt data during recovery, or nil if recovery discards that data.
+    var salvagePolicy: SalvagePolicy?
+    /// The first offset at which recovery replaced corrupt records with an empty batch, or nil if there is no such gap.
+    /// Another replica may have the records, so a follower must truncate here before it fetches.
+    public internal(set) var gapOffset: Offset?
 
     /// The highest recovery point that the checkpoint file may contain, as reported by the log's owner.
     public internal(set) var maxCheckpointedRecoveryPoint: Offset

@@ -17,7 +17,7 @@ public import Ports
 /// may run on any thread.
 public struct SetAsideStore: Sendable {
     /// The name of the store's directory within a log directory.
-    public static let directoryName = "__cluster_metadata-1.set-aside-stray"
+    public static let directoryName = LogDirectoryName.setAsideStore
     /// The suffix of an entry's directory while its files are being removed.
     static let removalSuffix = ".removing"
 
@@ -115,7 +115,7 @@ public struct SetAsideStore: Sendable {
         return total
     }
 
-    private func storedEntry(_ id: String) throws(FileError) -> StoredEntry? {
+    func storedEntry(_ id: String) throws(FileError) -> StoredEntry? {
         let directory = PathName.join(path, id)
         for child in try listIfPresent(directory) where child.isDirectory {
             let partition: TopicPartition

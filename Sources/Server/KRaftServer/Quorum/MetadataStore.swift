@@ -40,6 +40,8 @@ package final class MetadataStore {
     package let log: PartitionLog
     /// The snapshots and the `quorum-state` file. Safe to use from any thread.
     let files: LogStorage.SnapshotStore
+    /// The wall-clock time at which the store was opened.
+    let openedAt: Timestamp
     package let dataLossMarker: DataLossMarker
     /// The disk space reserved for the metadata log.
     package var reserve: DiskReserve?
@@ -59,9 +61,13 @@ package final class MetadataStore {
         self.logDirectory = logDirectory
         files = LogStorage.SnapshotStore(in: logDirectory, on: fileSystem)
         dataLossMarker = DataLossMarker(in: logDirectory, on: fileSystem)
+        openedAt = now
+        let salvage = SalvagePolicy(
+            store: SetAsideStore(in: logDirectory, on: fileSystem), repairsSegments: false)
         do throws(LogError) {
             log = try PartitionLog.open(
                 .metadata, topicID: .metadata, in: files.directory, configuration: segments,
+                salvage: salvage,
                 on: fileSystem, now: now)
             // Flush the recovered log, because elections must be based on durable data.
             try log.flush()

@@ -187,10 +187,13 @@ extension RaftDriver {
         node.log.info(
             "metadataTruncated",
             ["from": store.log.logEndOffset.rawValue, "to": end.rawValue])
-        do throws(LogError) {
-            _ = try store.log.truncate(to: end, now: loop.wallTime)
-        } catch {
-            fail("\(error)")
+        setAsideTail(from: end) { [self] destination in
+            do throws(LogError) {
+                _ = try store.log.truncate(
+                    to: end, now: loop.wallTime, movingSegmentsTo: destination)
+            } catch {
+                fail("\(error)")
+            }
         }
     }
 

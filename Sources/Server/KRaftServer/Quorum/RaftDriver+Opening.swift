@@ -64,7 +64,7 @@ extension RaftDriver {
         do throws(LogError) {
             if !logMatchesSnapshot(last, in: log) {
                 shape.reset(at: loaded.file, membership: loaded.membership)
-                try log.truncateFully(andStartAt: last.offset, now: loaded.timestamp)
+                try store.replaceLog(with: last)
             } else if !isComplete {
                 shape.reset(at: oldest.file, membership: oldest.membership)
                 try log.advanceLogStart(to: oldest.id.offset)

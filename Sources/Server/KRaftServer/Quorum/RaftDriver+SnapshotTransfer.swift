@@ -106,22 +106,8 @@ extension RaftDriver {
         guard !isStopped else { return }
         switch outcome {
         case .success(let snapshot):
-            do throws(LogError) {
-                try store.withReserve { () throws(LogError) in
-                    try store.log.truncateFully(andStartAt: snapshot.id.offset, now: loop.wallTime)
-                }
-            } catch {
-                fail("\(error)")
-                return
-            }
-            node.log.info(
-                "snapshotInstalled",
-                ["offset": snapshot.id.offset.rawValue, "records": snapshot.records.count])
-            store.requiredFreeBytes = 0
-            let (file, membership) = (snapshot.file, snapshot.membership)
-            deliverSnapshot(snapshot)
-            handleFirst { raft, now, effects in
-                raft.snapshotInstalled(file, membership: membership, now: now, &effects)
+            return setAsideLog(replacedBy: snapshot.id) { [self] destination in
+                replaceLog(with: snapshot, movingSegmentsTo: destination)
             }
         case .failure(.corrupt(let path, let cause)): rejectSnapshot("\(path) is corrupt: \(cause)")
         case .failure(.log(let error)) where error.isNoSpace: rejectSnapshot("\(error)")
@@ -130,5 +116,28 @@ extension RaftDriver {
             return
         }
         resume()
+    }
+
+    private func replaceLog(with snapshot: MetadataSnapshot, movingSegmentsTo destination: String?)
+    {
+        do throws(LogError) {
+            try store.withReserve { () throws(LogError) in
+                try store.log.truncateFully(
+                    andStartAt: snapshot.id.offset, now: loop.wallTime,
+                    movingSegmentsTo: destination)
+            }
+        } catch {
+            fail("\(error)")
+            return
+        }
+        node.log.info(
+            "snapshotInstalled",
+            ["offset": snapshot.id.offset.rawValue, "records": snapshot.records.count])
+        store.requiredFreeBytes = 0
+        let (file, membership) = (snapshot.file, snapshot.membership)
+        deliverSnapshot(snapshot)
+        handleFirst { raft, now, effects in
+            raft.snapshotInstalled(file, membership: membership, now: now, &effects)
+        }
     }
 }

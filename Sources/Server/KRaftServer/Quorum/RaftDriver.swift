@@ -45,6 +45,8 @@ package final class RaftDriver {
     private var timer: (id: TimerID, at: Instant)?
     /// The time of the last event passed to the state machine, which handled all deadlines up to then.
     private var lastEventTime = Instant.zero
+    /// True while the state machine has truncated records that the log still has, because they are being set aside.
+    var isSettingAside = false
     private var isSyncing = false
     private var isSyncArmed = false
     private(set) var isStopped = false
@@ -217,6 +219,8 @@ package final class RaftDriver {
 
     private func sync() {
         isSyncArmed = false
+        // This sync would not make the pending truncation durable. The driver schedules another sync when it resumes.
+        guard !isSettingAside else { return }
         guard !isSyncing, !isStopped, let ticket = store.log.prepareFlush() else { return }
         isSyncing = true
         let mark = raft.log.syncMark

@@ -9,6 +9,7 @@ internal import Replicas
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
+internal import Wire
 internal import WireMessages
 
 /// The handler for DescribeLogDirs (v1 to v5), which returns this broker's log directories and their replicas
@@ -16,12 +17,19 @@ internal import WireMessages
 ///
 /// - v4: returns the total and usable bytes of each directory (KIP-827).
 /// - v5: returns whether a directory is cordoned (KIP-1066).
+///
+/// A request with a private tagged field receives the summary of the set-aside records instead (decision 0145).
 enum DescribeLogDirsHandler {
     typealias Directory = DescribeLogDirsResponse.DescribeLogDirsResult
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeLogDirsRequest = try scope.request()
         let (context, shard) = (scope.context, scope.shard)
+        if request.unknownTaggedFields.contains(where: { $0.tag == SetAsideRegistry.tag }) {
+            var response = DescribeLogDirsResponse()
+            response.unknownTaggedFields = [shard.context.node.setAside.summaryField]
+            return context.respond(response)
+        }
         let requested = request.topics.map { topics in
             Set(
                 topics.flatMap { topic in topic.partitions.map { TopicPartition(topic.topic, $0) } }

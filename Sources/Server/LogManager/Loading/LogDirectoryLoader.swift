@@ -115,8 +115,12 @@ final class LogDirectoryLoader: Sendable {
     private func openLog(
         _ name: TopicPartition, _ path: String, _ contents: LogDirectory.Contents, _ index: Int
     ) throws(LogError) -> PartitionLog {
+        let salvage = SalvagePolicy(
+            store: SetAsideStore(in: open.handle.path, on: node.world.fileSystem),
+            highWatermark: contents.highWatermarks[name] ?? .zero, repairsSegments: true)
         let opened = try PartitionLog.open(
             name, topicID: nil, in: path, history: contents.checkpointState(of: name),
+            salvage: salvage,
             on: node.world.fileSystem, now: now
         ) { [self] remaining in
             state.withLock { $0.remaining.segments[index] = remaining }
@@ -131,6 +135,18 @@ final class LogDirectoryLoader: Sendable {
         if let offset = opening.firstRetainedCorruptOffset {
             log.warn("corruptBatchKept", ["partition": name, "offset": offset.rawValue])
         }
+        for offset in opening.repairedHeaders {
+            log.warn("batchHeaderRepaired", ["partition": name, "offset": offset.rawValue])
+        }
+        for offsets in opening.skippedOffsets {
+            log.warn(
+                "corruptBatchSkipped",
+                [
+                    "partition": name, "from": offsets.lowerBound.rawValue,
+                    "below": offsets.upperBound.rawValue,
+                ])
+        }
+        for entry in opening.setAside { log.recordsSetAside(entry) }
         // Intact logs are only counted, because there may be thousands.
         guard opening.truncatedBytes > 0 || opening.segmentsRemoved > 0 else { return }
         log.info(

@@ -9,28 +9,39 @@ extension Partition {
     /// Truncates the log to the last offset at which it may still match the leader's, after the leader reported a
     /// diverging epoch (KIP-595).
     func truncate(divergingEpoch: LeaderEpoch, leaderEnd: Offset) throws(LogError) {
-        guard let follower, !isSwappingLog else { return }
+        guard let follower, !isSwappingLog, !isTruncationPending else { return }
         let own = log.endOffset(of: divergingEpoch)
         let point = follower.truncationPoint(
             divergingEpoch: divergingEpoch, leaderEnd: leaderEnd, ownEpoch: own.epoch,
             ownEnd: own.offset)
         let target = max(point, log.logStartOffset)
-        if target < follower.highWatermark {
-            // Committed records diverge only after an unclean leader election. Log the data loss as an error.
-            context.node.log.error(
-                "truncatedBelowHighWatermark",
-                [
-                    "partition": name, "to": target.rawValue,
-                    "highWatermark": follower.highWatermark.rawValue,
-                ])
+        let impact = impact(ofTruncatingTo: target, leader: follower.leader)
+        try setAside(Removal(reason: .truncation, impact: impact, offset: target)) {
+            [self] destination throws(LogError) in
+            if target < highWatermark {
+                // Committed records diverge only if the leader was elected uncleanly or has lost data.
+                context.node.log.error(
+                    "truncatedBelowHighWatermark",
+                    [
+                        "partition": name, "to": target.rawValue,
+                        "highWatermark": highWatermark.rawValue,
+                    ])
+            }
+            try truncate(to: target, movingSegmentsTo: destination)
         }
+    }
+
+    /// Truncates a follower's log. `destination` is the set-aside directory for the removed segments, if they are kept.
+    func truncate(to target: Offset, movingSegmentsTo destination: String?) throws(LogError) {
+        guard let follower else { return }
         context.node.log.info(
             "truncated",
             [
                 "partition": name, "from": log.logEndOffset.rawValue, "to": target.rawValue,
                 "leaderEpoch": follower.leaderEpoch.rawValue,
             ])
-        _ = try log.truncate(to: target, now: context.loop.wallTime)
+        _ = try log.truncate(to: target, now: context.loop.wallTime, movingSegmentsTo: destination)
+        truncationClassifier.truncated(to: log.logEndOffset)
         removeTruncatedCorruptRanges()
         self.follower?.truncated(to: log.logEndOffset)
         future?.sourceChanged()
@@ -43,22 +54,35 @@ extension Partition {
     /// Restarts the log at `offset`, the leader's log start offset, because the leader no longer has the records that
     /// this follower needs next.
     func truncateFullyAndStart(at offset: Offset) throws(LogError) {
-        guard !isSwappingLog else { return }
+        guard !isSwappingLog, !isTruncationPending else { return }
         context.node.log.warn(
             "restartedAtLeaderStart",
             ["partition": name, "from": log.logEndOffset.rawValue, "to": offset.rawValue])
         let isEmpty = log.logStartOffset == log.logEndOffset
         if isEmpty || offset > log.logEndOffset || offset < log.logStartOffset {
-            try log.truncateFully(andStartAt: offset, now: context.loop.wallTime)
-            corruptRanges = []
-            if log.isRecoveryPointLowered { context.controlPlane?.run { $0.requestCheckpoints() } }
-            follower?.restarted(at: offset, acknowledgedEnd: acknowledgeableEnd)
-            future?.sourceChanged()
-        } else {
-            try log.advanceLogStart(to: offset)
-            // Records that the leader has deleted were committed, so the high watermark may advance.
-            if follower?.logStartAdvanced(to: offset) == true { highWatermarkMoved() }
+            let removal = Removal(
+                reason: .logReset, impact: impact(ofRestartingAt: offset), offset: nil)
+            return try setAside(removal) { [self] destination throws(LogError) in
+                try restartLog(at: offset, movingSegmentsTo: destination)
+            }
         }
+        try log.advanceLogStart(to: offset)
+        // Records that the leader has deleted were committed, so the high watermark may advance.
+        if follower?.logStartAdvanced(to: offset) == true { highWatermarkMoved() }
+        fetchWatches.recordChange()
+        syncIfNeeded()
+    }
+
+    private func restartLog(at offset: Offset, movingSegmentsTo destination: String?)
+        throws(LogError)
+    {
+        try log.truncateFully(
+            andStartAt: offset, now: context.loop.wallTime, movingSegmentsTo: destination)
+        truncationClassifier.truncated(to: offset)
+        corruptRanges = []
+        if log.isRecoveryPointLowered { context.controlPlane?.run { $0.requestCheckpoints() } }
+        follower?.restarted(at: offset, acknowledgedEnd: acknowledgeableEnd)
+        future?.sourceChanged()
         fetchWatches.recordChange()
         syncIfNeeded()
     }

@@ -167,6 +167,11 @@ extension Partition {
             }
             return result
         } catch {
+            if case .corruptBatch = error, assigned.replicas.count == 1 {
+                // The scrubber can repair a flipped bit in a batch header.
+                replicaManager.corruptionListener?.reportCorruption(
+                    in: key, target.fetchOffset..<target.fetchOffset.next)
+            }
             // Return no offsets with the error: an out-of-range offset may be valid in another replica's log.
             let code = errorCode(reading: error)
             return .failure(

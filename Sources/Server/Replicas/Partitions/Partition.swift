@@ -29,6 +29,9 @@ package final class Partition {
     package var future: FutureReplica?
     /// True while appends are blocked because the future log is about to replace the current log.
     var isSwappingLog = false
+    /// True while records are being set aside before a truncation.
+    var isSettingAside = false
+    var truncationClassifier: TruncationClassifier
     package unowned let replicaManager: ReplicaManager
     package let context: ShardContext
     package var settings: TopicSettings
@@ -76,6 +79,7 @@ package final class Partition {
         self.directory = directory
         self.settings = settings
         assigned = .unknown
+        truncationClassifier = TruncationClassifier(logEnd: log.logEndOffset)
         self.replicaManager = replicaManager
         context = replicaManager.context
         idleHighWatermark = min(max(highWatermark, log.logStartOffset), log.logEndOffset)
@@ -138,6 +142,9 @@ package final class Partition {
         }
         let before = assigned
         assigned = state
+        truncationClassifier.stateChanged(from: before, to: state, logEnd: log.logEndOffset)
+        prepareRecoveredLog(for: state)
+        guard !isOffline else { return }
         fetchWatches.recordChange()
         if state.leader == context.nodeID {
             becomeLeader(state, isFromResponse: isFromResponse)
@@ -221,6 +228,7 @@ package final class Partition {
             highWatermark: known)
         syncIfNeeded()
         replicaManager.followerListener?.followingBegan(self)
+        refetchFromGap()
     }
 
     /// Ends the replica's role as leader or follower. Waiting produce requests fail with NOT_LEADER_OR_FOLLOWER, and

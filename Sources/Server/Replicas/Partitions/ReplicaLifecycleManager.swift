@@ -43,7 +43,10 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
             let state = context.image.partition(partition.key)
             guard state?.replicas.contains(context.nodeID) != true else { continue }
             replicaManager.partitions[partition.key] = nil
-            discard(partition, isStray: state == nil)
+            // If the metadata never assigned these records to this broker, it has gone back to an earlier state.
+            let isUnknown =
+                partition.log.size > 0 && !context.node.replicaHistory.wasAssigned(partition.key)
+            discard(partition, isStray: state == nil || isUnknown)
         }
         for (key, _) in unreadable.sorted(by: { $0.value.name < $1.value.name })
         where context.image.partition(key)?.replicas.contains(context.nodeID) != true {
@@ -288,12 +291,13 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
         renaming: (UUID) throws(LogError) -> String?
     ) {
         guard let path = rename(name, in: directory, renaming) else { return }
+        context.node.setAside.requestScan()
         context.node.log.warn(
             "strayLogKept",
             [
                 "partition": name, "path": path,
                 "cause":
-                    "The metadata does not assign this log to this broker. Delete it if that is expected.",
+                    "The metadata does not assign this log to this broker, so the log is set aside.",
             ])
     }
 

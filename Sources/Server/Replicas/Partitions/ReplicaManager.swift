@@ -179,7 +179,10 @@ package final class ReplicaManager {
     package func brokerChanged(_ id: BrokerID) {
         for partition in partitionsInOrder {
             partition.finishDeletions()
-            if partition.assigned.replicas.contains(id) { partition.retryUnrepairedRanges() }
+            guard partition.assigned.replicas.contains(id) else { continue }
+            partition.retryUnrepairedRanges()
+            partition.truncationClassifier.registrationChanged(
+                of: id, logEnd: partition.log.logEndOffset)
         }
     }
 }

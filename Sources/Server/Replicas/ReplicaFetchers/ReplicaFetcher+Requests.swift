@@ -95,8 +95,9 @@ extension ReplicaFetcher {
             return nil
         }
         // Also discard the records of any response that is in flight.
-        if partition.areAppendsBlocked { member.sentRequestNumber = .max }
-        guard !partition.areAppendsBlocked, !partition.isOverReplicationQuota,
+        let isBlocked = partition.areAppendsBlocked || partition.isTruncationPending
+        if isBlocked { member.sentRequestNumber = .max }
+        guard !isBlocked, !partition.isOverReplicationQuota,
             !partition.isBeingRepaired
         else {
             exclude(member, for: Self.recheckDelay)

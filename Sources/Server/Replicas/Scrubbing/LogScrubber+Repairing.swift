@@ -1,3 +1,4 @@
+internal import LogManager
 internal import LogStorage
 internal import Model
 internal import Ports
@@ -22,6 +23,9 @@ extension LogScrubber {
             return repair(run, corruption, isFirstReport: isFirstReport)
         }
         partition.addCorruptRange(CorruptRange(from: corruption.offset, to: corruption.end))
+        guard partition.assigned.replicas.count > 1 else {
+            return repairHeader(run, corruption, isFirstReport: isFirstReport)
+        }
         guard partition.leader != nil, partition.leadershipTransfer == nil else {
             return repair(run, corruption, isFirstReport: isFirstReport)
         }
@@ -32,6 +36,27 @@ extension LogScrubber {
         }
         partition.leadershipTransfer = handover
         handover.begin()
+    }
+
+    /// Tries to correct a flipped bit in a batch header, for a partition that has no other replica to repair from.
+    private func repairHeader(
+        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, isFirstReport: Bool
+    ) {
+        let (bound, scan) = (LoopBound((self, run), on: context.loop), run.scan)
+        run.partition.directory.background.perform {
+            let result = Result { () throws(LogError) in try scan.repairHeader() }
+            bound.post { scrubber, run in
+                guard !scrubber.context.isClosed else { return }
+                if case .success(true) = result {
+                    return scrubber.finishRepair(
+                        run, corruption, .repaired, isFirstReport: isFirstReport)
+                }
+                if case .failure(let error) = result, !error.isNotFound {
+                    run.partition.storageFailed(error)
+                }
+                scrubber.repair(run, corruption, isFirstReport: isFirstReport)
+            }
+        }
     }
 
     private func logCorruption(

@@ -22,6 +22,8 @@ public final class Node: Sendable {
     public let lease = SharedLeaseExpiry()
     public let health: NodeHealth
     public let disconnectedLeaders = DisconnectedLeaders()
+    public let replicaHistory = ReplicaHistory()
+    public let setAside: SetAsideRegistry
     public let fetchSettings: FetchSettings
     /// The maximum number of fetch sessions across all event loops.
     public let fetchSessionSlots: Int
@@ -97,6 +99,7 @@ public final class Node: Sendable {
         health = NodeHealth(dataLoopCount: world.dataLoops.count)
         dynamicConfig = DynamicBrokerConfig(
             configuration, world: world, security: security, resolver: resolveVariables, log: log)
+        setAside = SetAsideRegistry(configuration.settings)
         clientTelemetry = ClientTelemetryReceiver(configuration, world, log)
         coordinatorWork = CoordinatorThreadPool(
             threads: configuration.settings.int("group.coordinator.background.threads"))

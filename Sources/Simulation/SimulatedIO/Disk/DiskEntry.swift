@@ -168,7 +168,7 @@ package final class DiskFile {
 /// A directory on a simulated disk, with both its visible and its durable entries.
 package final class DiskDirectory {
     let number: UInt64
-    private(set) var entries: [String: DiskEntry] = [:]
+    package private(set) var entries: [String: DiskEntry] = [:]
     package private(set) var durable: [String: DiskEntry] = [:]
     /// The index of the log segment files among the directory's visible entries.
     package private(set) var segments = SegmentFileIndex()

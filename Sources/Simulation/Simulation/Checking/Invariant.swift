@@ -63,6 +63,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// A broker never recreates a replica whose log still exists in one of its log directories, because an offline disk
     /// may come back with all its data (KIP-858).
     case replicasKeepTheirLogs
+    /// A restarted replica durably sets aside the records that it had at startup before it truncates them.
+    case truncatedRecordsAreSetAside
     /// A new leader has every record that was below an earlier high watermark.
     case leaderIsComplete
     /// No leader epoch starts beyond the log end offset. Truncation also removes the truncated epochs (KIP-101).

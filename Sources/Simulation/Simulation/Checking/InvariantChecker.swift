@@ -33,6 +33,7 @@ public final class InvariantChecker {
     private let metadata: MetadataInvariants
     private let partitions: PartitionInvariants
     private let leases: LeaseInvariants
+    private let setAside: SetAsideInvariants
     /// The observer of share group traffic, or nil if the run has no share group.
     private var shareObserver: ShareTrafficObserver?
     /// Called when an invariant is violated.
@@ -48,6 +49,7 @@ public final class InvariantChecker {
         metadata = MetadataInvariants(violationLog)
         partitions = PartitionInvariants(disks, violationLog)
         leases = LeaseInvariants(violationLog)
+        setAside = SetAsideInvariants(disks, violationLog)
         self.timeline = timeline
         metadata.changed = { [partitions] key, name, state in
             timeline.add("\(name) now has \(Self.describe(for: state))")
@@ -197,6 +199,7 @@ public final class InvariantChecker {
         partitions.observe(status, of: incarnation) { epoch in
             metadata.state(of: status.key, at: epoch)
         }
+        setAside.observe(status, of: incarnation)
     }
 
     /// Observes the leader lease and the metadata image of one of a node's event loops. `image` is called only if the

@@ -83,6 +83,14 @@ final class NodeDiskRegistry {
         return file
     }
 
+    /// Returns the sorted names in the directory `path` that would survive a power loss. If the disk ignores fsync, all
+    /// names count as durable.
+    func durableNames(of node: BrokerID, in path: String) -> [String] {
+        guard let directory = disks[node]?.directory(at: path) else { return [] }
+        return (nodesIgnoringFsync.contains(node) ? directory.entries : directory.durable).keys
+            .sorted()
+    }
+
     /// Returns the node's log of a partition, from whichever log directory holds it.
     func log(of node: BrokerID, _ partition: TopicPartition, _ depth: OnDiskLogView.ContentView)
         -> OnDiskLogView?

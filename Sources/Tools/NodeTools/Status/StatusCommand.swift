@@ -75,6 +75,13 @@ package enum StatusCommand: Tool {
     private static func report(on snapshot: ClusterSnapshot, _ probe: ClusterProbe) async
         -> StatusReport
     {
+        var snapshot = snapshot
+        for node in snapshot.reachableBrokers {
+            let result = await probe.request(to: node.address) { admin throws(ClientError) in
+                try await admin.describeSetAsideRecords(of: node.id)
+            }
+            snapshot.setAsideRecords.append(BrokerSetAsideRecords(broker: node.id, result: result))
+        }
         let drained = await drainedBrokers(snapshot, probe)
         return StatusReport(
             snapshot: snapshot, groups: await GroupLags.fetch(snapshot, using: probe),

@@ -14,6 +14,7 @@ extension StatusReport {
         let sections = [
             ["Cluster \(snapshot.cluster.clusterID): \(health.rawValue)", quorumLine],
             problems.prefix(Self.rowsMax).flatMap(\.lines), nodeLines, partitionLines, groupLines,
+            notes.prefix(Self.rowsMax).flatMap(\.lines),
         ]
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [""])).map(
             TextFormatting.printable)
@@ -106,6 +107,7 @@ extension StatusReport {
             "underReplicatedPartitions": partitions.map(Self.json(of:)),
             "groupCount": groups.groups.count, "laggingGroups": laggingGroups.map(Self.json(of:)),
             "groupErrors": groups.errors, "problems": problems.map(\.json),
+            "notes": notes.map(\.json),
         ]
     }
 

@@ -63,6 +63,8 @@ struct StatusReport: Sendable {
     let partitions: [Partition]
     /// The health findings that explain an unhealthy cluster state, with their remedies.
     let problems: [HealthFinding]
+    /// The findings that do not affect the cluster's health.
+    let notes: [HealthFinding]
 
     init(snapshot: ClusterSnapshot, groups: GroupLags, drainedBrokers: Set<BrokerID>? = nil) {
         self.snapshot = snapshot
@@ -71,7 +73,9 @@ struct StatusReport: Sendable {
         partitions = Self.partitions(snapshot)
         let assessment = HealthAssessment(.snapshot(snapshot))
         let unknown = ClusterChecks.unknownTopics(snapshot)
-        problems = assessment.all + unknown
+        let setAside = ClusterChecks.setAsideFindings(snapshot.setAsideRecords)
+        problems = assessment.all + unknown + setAside.filter { $0.severity > .note }
+        notes = setAside.filter { $0.severity == .note }
         let hasAbsentVoter = nodes.contains { $0.quorumRole == "absent" }
         if !(assessment.suspected + assessment.unavailable + unknown).isEmpty {
             health = .unavailable

@@ -1,4 +1,4 @@
-internal import Configuration
+package import Configuration
 internal import InternalRecords
 internal import LogStorage
 internal import Metadata
@@ -66,7 +66,7 @@ package enum StorageTool: Tool {
         }
     }
 
-    static func nodeConfiguration(
+    package static func nodeConfiguration(
         _ arguments: Arguments, _ host: ToolContext
     ) throws(ToolFailure) -> NodeConfiguration {
         guard let path = arguments.value("config") else {

@@ -15,6 +15,7 @@ import { isInternal, partitionBadge, replicaList } from '../topics/replicas.js';
 import { eventList } from './events.js';
 import { partitionMap } from './map.js';
 import { isHealthy, liveCluster, partitionName } from './model.js';
+import { hasSetAsideRecords, setAsideNotices } from './set-aside.js';
 
 export default function overviewPage() {
   const resource = liveCluster();
@@ -28,6 +29,7 @@ export default function overviewPage() {
     whenLoaded(resource, (cluster) => {
       const lags = (cluster.totals.underReplicated > 0 && poll('catch-up', {}, 1).data?.replicas) || [];
       return [
+        setAsideNotices(),
         summary(cluster),
         partitionMap(cluster, lags),
         h('div.columns', latestEvents(), throughput(cluster)),
@@ -49,6 +51,7 @@ function healthBadge({ data: cluster, error }) {
   if (underMinIsr.size > 0) return badge('bad', `${plural(underMinIsr.size, 'partition')} under min ISR`);
   if (down > 0) return badge('warning', `${plural(down, 'broker')} down`);
   if (totals.underReplicated > 0) return badge('warning', 'Replicas are catching up');
+  if (hasSetAsideRecords()) return badge('warning', 'Committed records were set aside');
   return badge('good', 'Healthy');
 }
 

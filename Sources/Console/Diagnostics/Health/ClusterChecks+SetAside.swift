@@ -1,0 +1,94 @@
+package import Client
+package import ClientAdmin
+package import Model
+
+/// One broker's response to the query for its set-aside records.
+package struct BrokerSetAsideRecords: Sendable {
+    package let broker: BrokerID
+    package let result: Result<[SetAsideSummary], ClientError>
+
+    package init(broker: BrokerID, result: Result<[SetAsideSummary], ClientError>) {
+        self.broker = broker
+        self.result = result
+    }
+
+    /// Queries the brokers concurrently, and returns their responses in the order of their IDs.
+    package static func fetch(from brokers: [BrokerID], using admin: Admin) async
+        -> [BrokerSetAsideRecords]
+    {
+        await withTaskGroup(of: BrokerSetAsideRecords.self) { group in
+            for broker in brokers {
+                group.addTask {
+                    do throws(ClientError) {
+                        let summaries = try await admin.describeSetAsideRecords(of: broker)
+                        return BrokerSetAsideRecords(broker: broker, result: .success(summaries))
+                    } catch {
+                        return BrokerSetAsideRecords(broker: broker, result: .failure(error))
+                    }
+                }
+            }
+            var responses: [BrokerSetAsideRecords] = []
+            for await response in group { responses.append(response) }
+            return responses.sorted { $0.broker < $1.broker }
+        }
+    }
+}
+
+extension ClusterSnapshot {
+    /// The unfenced brokers that responded to the probe.
+    package var reachableBrokers: [NodeDescription] {
+        unfencedBrokers.filter { reachability[$0.id] == .reachable }
+    }
+}
+
+extension ClusterChecks {
+    static func checkSetAsideRecords(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+        setAsideFindings(snapshot.setAsideRecords)
+    }
+
+    /// Reports the records that brokers have set aside. Committed records are a warning, and all others are a note.
+    package static func setAsideFindings(_ responses: [BrokerSetAsideRecords]) -> [HealthFinding] {
+        responses.flatMap { response -> [HealthFinding] in
+            let id = response.broker.rawValue
+            switch response.result {
+            case .success(let summaries): return summaries.map { finding($0, of: id) }
+            case .failure(let error):
+                return [
+                    HealthFinding(
+                        .note, "set-aside-unknown",
+                        "Broker \(id) was not checked for set-aside records.",
+                        evidence: error.description,
+                        remedy:
+                            "repeat the check with a principal that has the Describe permission on the cluster"
+                    )
+                ]
+            }
+        }
+    }
+
+    private static func finding(_ summary: SetAsideSummary, of id: Int32) -> HealthFinding {
+        let evidence =
+            "\(summary.entries) \(summary.entries == 1 ? "entry" : "entries"), \(summary.bytes) bytes: "
+            + summary.examples
+        let list = "run martlet set-aside list -c FILE on the machine of broker \(id)"
+        switch summary.impact {
+        case "no-loss":
+            return HealthFinding(
+                .note, "set-aside",
+                "Broker \(id) has set aside data that was repaired or superseded.",
+                evidence: evidence, remedy: "\(list); check the disk if the reason is corruption")
+        case "possibly-committed":
+            return HealthFinding(
+                .note, "set-aside",
+                "Broker \(id) has set aside records that it cannot prove to be unacknowledged.",
+                evidence: evidence,
+                remedy: "this is normal after a crash; if records are missing, \(list)")
+        default:
+            return HealthFinding(
+                .warning, "set-aside",
+                "Broker \(id) has set aside committed records, which may be missing from their partitions.",
+                evidence: evidence,
+                remedy: "\(list), then restore or discard the entries before they expire")
+        }
+    }
+}

@@ -1,0 +1,22 @@
+/// The node's assessment of whether the records of a set-aside entry were committed.
+public enum SetAsideImpact: String, Hashable, Sendable, CaseIterable {
+    /// There is evidence that records were committed, and the partition may no longer have them.
+    case committed
+    /// The node cannot prove that the records were uncommitted. This is normal after a leader crashes while it has
+    /// unacknowledged writes.
+    case possiblyCommitted = "possibly-committed"
+    /// The data was empty, repaired or superseded. The entry is kept only for diagnosis.
+    case noLoss = "no-loss"
+}
+
+extension SetAsideEntry {
+    private static let impactAttribute = "impact"
+
+    /// The assessment of this entry. An entry whose description was lost counts as committed.
+    public var impact: SetAsideImpact {
+        get {
+            attributes[Self.impactAttribute].flatMap { SetAsideImpact(rawValue: $0) } ?? .committed
+        }
+        set { attributes[Self.impactAttribute] = newValue.rawValue }
+    }
+}

@@ -1,0 +1,73 @@
+public import Model
+public import Ports
+
+extension SetAsideStore {
+    /// Returns the names in the store's directory, except those of deleted topics. The result changes whenever such an
+    /// entry is added or removed, and computing it reads no entry.
+    public func faultEntryNames() throws(FileError) -> [String] {
+        let deleted = "-\(SetAsideReason.deletedTopic.rawValue)"
+        return try listIfPresent(path).map(\.name).filter { name in
+            !name[..<(name.lastIndex(of: "-") ?? name.endIndex)].hasSuffix(deleted)
+        }
+    }
+
+    /// Returns the entries that a fault caused, oldest first. These are all entries except the logs of deleted topics.
+    public func faultEntries() throws(FileError) -> [StoredEntry] {
+        var entries: [StoredEntry] = []
+        for name in try faultEntryNames() where !name.hasSuffix(Self.removalSuffix) {
+            guard SetAsideEntry(id: name, partition: .metadata) != nil else { continue }
+            if let stored = try storedEntry(name) { entries.append(stored) }
+        }
+        return entries.sorted { ($0.entry.time, $0.entry.id) < ($1.entry.time, $1.entry.id) }
+    }
+
+    /// Moves the stray logs of the log directory into the store, and returns their entries.
+    public func moveStrayLogsIn(
+        now: Timestamp, uniqueID: () -> UInt64
+    ) throws(FileError) -> [SetAsideEntry] {
+        var entries: [SetAsideEntry] = []
+        for child in try fileSystem.list(logDirectory) where child.isDirectory {
+            guard case .stray = LogDirectoryName(child.name), child.name != Self.directoryName,
+                let dot = child.name.lastIndex(of: "."),
+                case .log(let partition) = LogDirectoryName(String(child.name[..<dot]))
+            else { continue }
+            let source = PathName.join(logDirectory, child.name)
+            var entry = SetAsideEntry(
+                .strayLog, of: partition, topicID: nil, offsets: nil, at: now, uniqueID: uniqueID())
+            try describeLog(at: source, in: &entry)
+            do throws(FileError) {
+                try moveIn(logAt: source, as: entry)
+            } catch {
+                if fileSystem.exists(source) { try fileSystem.removeTree(path(of: entry)) }
+                throw error
+            }
+            entries.append(entry)
+        }
+        return entries
+    }
+
+    /// Adds a log's topic id and offsets to `entry`. A value that cannot be read stays unknown.
+    private func describeLog(at source: String, in entry: inout SetAsideEntry) throws(FileError) {
+        let segments = try fileSystem.list(source).compactMap { SegmentFileName($0.name) }
+            .filter { $0.kind == .log }
+        entry.impact = segments.isEmpty ? .noLoss : .committed
+        do throws(LogError) {
+            if let first = segments.first, let last = segments.last {
+                let fileSystem = fileSystem
+                let file = try onDisk { () throws(FileError) in
+                    try fileSystem.open(PathName.join(source, last.description), .read)
+                }
+                defer { file.close() }
+                let size = Int(try file.sizeOnDisk())
+                let end = try BatchSearch(file: file, end: size).chain(from: 0).nextOffset
+                entry.offsets = first.offset..<max(end ?? last.offset, last.offset)
+                if segments.count == 1, size == 0 { entry.impact = .noLoss }
+            }
+            entry.topicID = try PartitionMetadataFile(in: source, on: fileSystem).read()
+        } catch .file(let error) {
+            throw error
+        } catch {
+            entry.topicID = nil
+        }
+    }
+}

@@ -1,0 +1,172 @@
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// Sets aside the records that a follower removes from its log, unless they are certainly uncommitted (decision 0143).
+///
+/// The copy runs on the directory's background thread. In the meantime the follower does not fetch, and its log is
+/// unchanged, so the replica can still become leader with all of its records.
+extension Partition {
+    /// The delay before a follower fetches again after it could not set records aside.
+    private static let setAsideRetryBackoff = Duration.seconds(1)
+
+    /// Records that a follower is about to remove.
+    struct Removal {
+        let reason: SetAsideReason
+        /// The assessment of the records, or nil if they need not be kept.
+        let impact: SetAsideImpact?
+        /// The first offset to remove, or nil if the whole log is removed.
+        let offset: Offset?
+
+        fileprivate func tail(of log: PartitionLog) throws(LogError) -> LogTail? {
+            guard let offset else { return log.wholeLog }
+            return try log.tail(from: offset)
+        }
+    }
+
+    /// True while the follower must not fetch, because a truncation is pending.
+    var isTruncationPending: Bool { isSettingAside || log.gapOffset != nil }
+
+    /// Returns the assessment of the records from `offset` on, which the leader does not have. Returns nil if they are
+    /// certainly uncommitted.
+    func impact(ofTruncatingTo offset: Offset, leader: BrokerID) -> SetAsideImpact? {
+        let history = context.node.replicaHistory
+        // A leader that wrote these records itself and no longer has them has lost data.
+        let isLeaderIncomplete = log.epoch(at: offset).map { epoch in
+            history.hadUncleanElection(key, after: epoch)
+                || history.hasLed(key, leader, since: epoch)
+        }
+        switch truncationClassifier.classify(
+            from: offset, leader: leader, highWatermark: highWatermark,
+            isLeaderIncomplete: isLeaderIncomplete ?? false)
+        {
+        case .uncommitted: return nil
+        case .possiblyCommitted: return .possiblyCommitted
+        case .committed: return .committed
+        }
+    }
+
+    /// Returns the assessment of the whole log, which is about to restart at the leader's log start offset `offset`.
+    /// Returns nil if the leader had the same records and has deleted them by retention or at a user's request.
+    func impact(ofRestartingAt offset: Offset) -> SetAsideImpact? {
+        let hadUncleanElection = context.node.replicaHistory.hadUncleanElection(
+            key, after: log.latestEpoch ?? .none)
+        guard offset > log.logEndOffset else {
+            return highWatermark > log.logStartOffset || hadUncleanElection
+                ? .committed : .possiblyCommitted
+        }
+        return hadUncleanElection ? .possiblyCommitted : nil
+    }
+
+    /// Sets the records aside, and then calls `remove` with the directory that must receive the whole segments. Calls
+    /// `remove` at once, with nil, if nothing needs to be kept. Does not call `remove` if the copy fails or the
+    /// replica's state changes in the meantime. The leader's next response then requests the truncation again.
+    func setAside(
+        _ removal: Removal, then remove: @escaping (String?) throws(LogError) -> Void
+    ) throws(LogError) {
+        guard let impact = removal.impact, context.node.setAside.isEnabled,
+            let tail = try removal.tail(of: log)
+        else { return try remove(nil) }
+        var entry = SetAsideEntry(
+            removal.reason, of: name, topicID: key.topicID, offsets: tail.offsets,
+            at: context.loop.wallTime, uniqueID: context.node.world.entropy.next())
+        entry.impact = impact
+        entry.highWatermark = highWatermark
+        let task = SetAsideCopyTask(
+            tail, as: entry,
+            in: SetAsideStore(in: directory.path, on: context.node.world.fileSystem),
+            minFreeBytes: LogDirectoryHandle.freeBytesMin)
+        let (source, directory, epoch) = (log, directory, follower?.leaderEpoch)
+        let finish = { [self] (error: FileError?) in
+            guard !context.isClosed else { return }
+            if let error { return setAsideFailed(task.entry, error, in: directory) }
+            do throws(LogError) {
+                if follower?.leaderEpoch == epoch, log === source, !isSwappingLog,
+                    try removal.tail(of: log) == tail
+                {
+                    try remove(task.destination)
+                    context.node.log.recordsSetAside(task.entry)
+                    context.node.setAside.requestScan()
+                } else {
+                    discard(task, in: directory)
+                }
+            } catch {
+                storageFailed(error)
+            }
+            resumeAfterSettingAside()
+        }
+        isSettingAside = true
+        replicaManager.followerListener?.followerOffsetsChanged(self)
+        let bound = LoopBound(finish, on: context.loop)
+        directory.background.run(task) { error in bound.post { $0(error) } }
+    }
+
+    private func setAsideFailed(
+        _ entry: SetAsideEntry, _ error: FileError, in directory: LogDirectoryHandle
+    ) {
+        if !isOffline { context.node.log.setAsideFailed(entry, error) }
+        // Retention, compaction or a move may have removed a file during the copy, which is not a disk failure.
+        if error.kind != .noSpace, error.kind != .notFound, error.kind != .tooManyOpenFiles {
+            replicaManager.failDirectory(directory, .file(error), name)
+        }
+        resumeAfterSettingAside(after: Self.setAsideRetryBackoff)
+    }
+
+    /// Removes an entry whose records have stayed in the log.
+    private func discard(_ task: SetAsideCopyTask, in directory: LogDirectoryHandle) {
+        directory.background.perform { [node = context.node] in
+            do throws(FileError) {
+                try task.store.remove(task.entry)
+            } catch {
+                node.log.warn("setAsideDiscardFailed", ["id": task.entry.id, "cause": error])
+            }
+        }
+    }
+
+    private func resumeAfterSettingAside(after delay: Duration = .zero) {
+        context.loop.scheduleTimer(at: context.loop.now + delay) { [self] in
+            isSettingAside = false
+            guard !context.isClosed, follower != nil else { return }
+            refetchFromGap()
+            replicaManager.followerListener?.followerOffsetsChanged(self)
+        }
+    }
+
+    // MARK: Logs that recovery has repaired
+
+    /// Truncates a follower's log at the gap that recovery has left, so that it fetches the lost records again.
+    func refetchFromGap() {
+        guard follower != nil, !isSettingAside, let gap = log.gapOffset else { return }
+        guard !isSwappingLog else {
+            return resumeAfterSettingAside(after: Self.setAsideRetryBackoff)
+        }
+        let target = max(gap, log.logStartOffset)
+        do throws(LogError) {
+            try setAside(Removal(reason: .truncation, impact: .possiblyCommitted, offset: target)) {
+                [self] destination throws(LogError) in
+                try truncate(to: target, movingSegmentsTo: destination)
+                try log.removeGapMarker()
+                syncIfNeeded()
+            }
+        } catch {
+            storageFailed(error)
+        }
+    }
+
+    /// Prepares a log that recovery has verified for the role in `state`. A leader keeps the gaps in its log.
+    func prepareRecoveredLog(for state: ReplicaAssignmentState) {
+        do throws(LogError) {
+            if try log.repairLastLeaderEpoch(current: state.leaderEpoch) {
+                context.node.log.warn(
+                    "batchHeaderRepaired", ["partition": name, "field": "leaderEpoch"])
+            }
+            if state.leader == context.nodeID { try log.removeGapMarker() }
+        } catch {
+            storageFailed(error)
+        }
+    }
+}

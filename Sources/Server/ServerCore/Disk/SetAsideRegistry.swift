@@ -1,0 +1,120 @@
+internal import Bytes
+public import Configuration
+public import LogStorage
+public import Ports
+internal import Model
+internal import Synchronization
+public import Telemetry
+public import Wire
+
+/// The node's current view of its set-aside entries, without the logs of deleted topics. Any thread can use it.
+public final class SetAsideRegistry: Sendable {
+    /// The private tagged field with which a DescribeLogDirs request asks for the summary (decision 0145).
+    public static let tag: UInt32 = 0x4d4c + 20
+    /// The maximum number of entries that the summary names.
+    private static let maxExamples = 5
+
+    /// An entry and the size of its files in bytes.
+    public typealias SizedEntry = (entry: SetAsideEntry, bytes: Int64)
+
+    /// How long entries are kept, or nil if they are kept until an operator discards them.
+    public let retention: Duration?
+    private let entries = Mutex<[String: [SizedEntry]]>([:])
+    private let changes = Atomic<Int>(0)
+
+    public init(_ settings: BrokerSettings) {
+        retention = settings.limit("log.set.aside.retention.ms")
+    }
+
+    /// False if the operator has chosen to delete records instead of setting them aside.
+    public var isEnabled: Bool { retention != .zero }
+
+    /// The number of calls to `requestScan`.
+    public var changeCount: Int { changes.load(ordering: .acquiring) }
+
+    /// Requests a scan of the log directories, after an entry was completed or a log was renamed as a stray log.
+    public func requestScan() { changes.add(1, ordering: .acquiringAndReleasing) }
+
+    /// Replaces the entries of one log directory.
+    public func update(_ found: [SizedEntry], in directory: String) {
+        entries.withLock { $0[directory] = found }
+    }
+
+    /// Returns the entries of one log directory as of its last scan.
+    public func entries(in directory: String) -> [SizedEntry] {
+        entries.withLock { $0[directory] ?? [] }
+    }
+
+    /// Returns the entries of all log directories that have the given impact, oldest first.
+    public func entries(with impact: SetAsideImpact) -> [SizedEntry] {
+        entries.withLock { $0.values.flatMap { $0 } }.filter { $0.entry.impact == impact }
+            .sorted { $0.entry.id < $1.entry.id }
+    }
+
+    /// Encodes the summary for a DescribeLogDirs response. The field has one line of text for each impact that has
+    /// entries: the impact, the number of entries, their bytes and a description of the oldest entries, separated by
+    /// tabs.
+    public var summaryField: RawTaggedField {
+        let lines = SetAsideImpact.allCases.compactMap { impact -> String? in
+            let found = entries(with: impact)
+            guard !found.isEmpty else { return nil }
+            let bytes = found.reduce(0) { $0 + $1.bytes }
+            let examples = found.prefix(Self.maxExamples).map(\.entry.summary)
+            return
+                "\(impact.rawValue)\t\(found.count)\t\(bytes)\t\(examples.joined(separator: ", "))"
+        }
+        return RawTaggedField(tag: Self.tag, data: SharedBytes(utf8: lines.joined(separator: "\n")))
+    }
+}
+
+extension SetAsideEntry {
+    /// The partition, the offsets and the reason, for an operator.
+    fileprivate var summary: String {
+        guard let offsets, !offsets.isEmpty else { return "\(partition) (\(reason.rawValue))" }
+        return "\(partition) offsets \(offsets.lowerBound.rawValue) to "
+            + "\(offsets.upperBound.rawValue - 1) (\(reason.rawValue))"
+    }
+}
+
+extension Log {
+    /// Logs a new set-aside entry. The level depends on whether its records were committed.
+    public func recordsSetAside(_ entry: SetAsideEntry) {
+        write(
+            entry.impact == .committed ? .warn : .info, "recordsSetAside",
+            [
+                "partition": entry.partition, "reason": entry.reason.rawValue,
+                "impact": entry.impact.rawValue,
+                "from": entry.offsets?.lowerBound.rawValue ?? -1,
+                "below": entry.offsets?.upperBound.rawValue ?? -1, "id": entry.id,
+            ])
+    }
+
+    /// Logs that records cannot be set aside now, and therefore stay in their log.
+    public func setAsideFailed(_ entry: SetAsideEntry, _ error: FileError) {
+        write(
+            .warn, "setAsideFailed", peer: entry.partition.description,
+            [
+                "cause": error,
+                "remedy":
+                    "The replica keeps its records and retries. If the disk is full, free space, or "
+                    + "set log.set.aside.retention.ms=0 to delete the records.",
+            ])
+    }
+}
+
+extension Flusher {
+    /// Runs the steps of `task` on this thread, so that other work can run between them. Calls `completion` on this
+    /// thread with the error, or with nil once the entry is durable.
+    public func run(_ task: SetAsideCopyTask, completion: @escaping @Sendable (FileError?) -> Void)
+    {
+        perform {
+            var next = task
+            do throws(FileError) {
+                guard try next.step() else { return self.run(next, completion: completion) }
+                completion(nil)
+            } catch {
+                completion(error)
+            }
+        }
+    }
+}

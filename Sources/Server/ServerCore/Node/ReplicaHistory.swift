@@ -1,0 +1,61 @@
+public import InternalRecords
+public import Metadata
+public import Model
+internal import Synchronization
+
+/// The facts about this broker's replicas that the current metadata image no longer shows. The node collects them while
+/// it replays the metadata log, so they include the time during which it was down, back to its latest snapshot.
+public final class ReplicaHistory: Sendable {
+    private struct Leadership {
+        /// The last broker that was the leader.
+        var leader: BrokerID?
+        /// The first leader epoch since which no other broker has been the leader.
+        var firstEpoch = LeaderEpoch.none
+        var lastUncleanEpoch = LeaderEpoch.none
+    }
+
+    /// One value for each existing partition that the replayed metadata has assigned to this broker at some time.
+    private let topics = Mutex<[TopicID: [Int32: Leadership]]>([:])
+
+    init() {}
+
+    /// Adds the partition changes in `records`. `image` is the result of replaying them.
+    public func record(_ records: [MetadataRecord], image: MetadataImage, node: BrokerID) {
+        for record in records {
+            if case .partition(let created) = record {
+                update(PartitionKey(TopicID(created.topicID), created.partitionID), image, node)
+            } else if case .partitionChange(let change) = record {
+                update(PartitionKey(TopicID(change.topicID), change.partitionID), image, node)
+            } else if case .removeTopic(let removal) = record {
+                topics.withLock { $0[TopicID(removal.topicID)] = nil }
+            }
+        }
+    }
+
+    private func update(_ key: PartitionKey, _ image: MetadataImage, _ node: BrokerID) {
+        guard let state = image.partition(key), state.replicas.contains(node) else { return }
+        var leadership = leadership(of: key) ?? Leadership()
+        if let leader = state.leader, leader != leadership.leader {
+            (leadership.leader, leadership.firstEpoch) = (leader, state.leaderEpoch)
+        }
+        if state.recoveryState == .recovering { leadership.lastUncleanEpoch = state.leaderEpoch }
+        topics.withLock { $0[key.topicID, default: [:]][key.partition] = leadership }
+    }
+
+    private func leadership(of key: PartitionKey) -> Leadership? {
+        topics.withLock { $0[key.topicID]?[key.partition] }
+    }
+
+    /// Returns true if the replayed metadata has assigned the partition to this broker at some time.
+    public func wasAssigned(_ key: PartitionKey) -> Bool { leadership(of: key) != nil }
+
+    /// Returns true if the partition had an unclean leader election after `epoch`.
+    public func hadUncleanElection(_ key: PartitionKey, after epoch: LeaderEpoch) -> Bool {
+        leadership(of: key).map { $0.lastUncleanEpoch > epoch } ?? false
+    }
+
+    /// Returns true if `leader` was the partition's leader in `epoch`, and no other broker has been the leader since.
+    public func hasLed(_ key: PartitionKey, _ leader: BrokerID, since epoch: LeaderEpoch) -> Bool {
+        leadership(of: key).map { $0.leader == leader && $0.firstEpoch <= epoch } ?? false
+    }
+}

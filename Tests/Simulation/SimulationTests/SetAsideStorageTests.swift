@@ -1,0 +1,250 @@
+import Bytes
+import LogStorage
+import Model
+import Ports
+import Records
+import SimulatedIO
+import Testing
+
+/// A log of twelve batches with two records each, in three segments and two leader epochs, on a simulated disk.
+private final class SetAsideLog {
+    static let directory = "/data/orders-0"
+    static let batchCount = 12
+
+    let time = VirtualTime(seed: 1)
+    let disk: SimulatedDisk
+    var process: SimulatedProcess
+    var files: SimulatedFileSystem
+    var log: PartitionLog
+    /// The file and byte range of each batch.
+    var places: [(path: String, bytes: Range<Int>)] = []
+
+    var store: SetAsideStore { SetAsideStore(in: "/data", on: files) }
+
+    init(seed: UInt64 = 1, value: (Int) -> SharedBytes = { SharedBytes(utf8: "value \($0)") })
+        throws
+    {
+        disk = SimulatedDisk(time: time, seed: seed)
+        process = SimulatedProcess(host: "10.0.0.1", time: time)
+        files = SimulatedFileSystem(disk, process)
+        try files.createDirectory("/data", withParents: true)
+        try files.syncDirectory("/")
+        log = try Self.open(on: files)
+        for index in 0..<Self.batchCount {
+            if index == 4 || index == 8 { try log.roll(now: Timestamp(1000)) }
+            var batch = try Self.batch([value(index * 2), value(index * 2 + 1)])
+            let start = log.end
+            _ = try log.append(&batch, epoch: LeaderEpoch(index < 6 ? 1 : 2), now: Timestamp(1000))
+            let name = SegmentFileName(start.segmentBaseOffset, .log)
+            places.append(("\(Self.directory)/\(name)", start.position..<log.end.position))
+        }
+        try log.flush()
+    }
+
+    static func batch(_ values: [SharedBytes], at offset: Offset = .zero) throws -> RecordBatchView
+    {
+        var options = RecordBatchBuilder.Options()
+        (options.baseOffset, options.partitionLeaderEpoch) = (offset, LeaderEpoch(2))
+        var builder = RecordBatchBuilder(options)
+        for value in values { builder.append(timestamp: Timestamp(1000), key: nil, value: value) }
+        return try RecordBatchView(try builder.finish())
+    }
+
+    private static func open(on files: SimulatedFileSystem) throws -> PartitionLog {
+        try PartitionLog.open(
+            TopicPartition("orders", 0), topicID: TopicID(UUID(high: 7, low: 9)), in: directory,
+            salvage: SalvagePolicy(
+                store: SetAsideStore(in: "/data", on: files), repairsSegments: true),
+            on: files, now: Timestamp(2000))
+    }
+
+    /// Opens the log in a new process, without a recovery point.
+    func restart() throws {
+        process = SimulatedProcess(host: "10.0.0.1", time: time)
+        files = SimulatedFileSystem(disk, process)
+        try store.removeIncompleteEntries()
+        log = try Self.open(on: files)
+    }
+
+    func overwrite(_ bytes: [UInt8], at position: Int, ofBatch index: Int) throws {
+        let file = try files.open(places[index].path, .readWrite)
+        try file.write([SharedBytes(bytes)], at: Int64(places[index].bytes.lowerBound + position))
+        try file.sync()
+    }
+
+    /// Returns the offsets of the records in the segment files of `directory`.
+    func offsets(in directory: String = SetAsideLog.directory) throws -> [Int64] {
+        var reader = try SetAsideReader(in: directory, on: files)
+        var offsets: [Int64] = []
+        while let batch = try reader.next() {
+            var cursor = try batch.records()
+            while let record = try cursor.next() { offsets.append(record.offset.rawValue) }
+        }
+        return offsets
+    }
+
+    func setAsideOffsets() throws -> [Int64] {
+        try store.entries().flatMap { try offsets(in: $0.logPath) }
+    }
+
+    func setAsideAndTruncate(to offset: Offset) throws {
+        let tail = try #require(try log.tail(from: offset))
+        let entry = SetAsideEntry(
+            .truncation, of: log.partition, topicID: log.topicID, offsets: tail.offsets,
+            at: Timestamp(1000),
+            uniqueID: 1)
+        let task = SetAsideCopyTask(tail, as: entry, in: store)
+        try task.run()
+        try log.truncate(to: offset, now: Timestamp(1000), movingSegmentsTo: task.destination)
+    }
+}
+
+@Suite("Setting records aside")
+struct SetAsideStorageTests {
+    private let all = [Int64](0..<24)
+
+    @Test(arguments: [0, 3, 8, 13, 22] as [Int64])
+    func `a truncation moves exactly the removed batches into a set-aside entry`(offset: Int64)
+        throws
+    {
+        let test = try SetAsideLog()
+        try test.setAsideAndTruncate(to: Offset(offset))
+        let first = offset / 2 * 2
+        #expect(try test.offsets() == all.filter { $0 < first })
+        #expect(try test.setAsideOffsets() == all.filter { $0 >= first })
+        #expect(try test.store.entries().map(\.entry.offsets) == [Offset(first)..<Offset(24)])
+    }
+
+    @Test(arguments: 1..<50, [true, false])
+    func `a crash at any step of a truncation leaves every record in the log or in an entry`(
+        steps: Int, isPowerLost: Bool
+    ) throws {
+        let test = try SetAsideLog(seed: UInt64(steps))
+        test.disk.losePower(afterOperations: steps) { [process = test.process] in process.end() }
+        do { try test.setAsideAndTruncate(to: Offset(2)) } catch { #expect(!test.process.isAlive) }
+        if steps == 49 {
+            #expect(test.process.isAlive, "the steps must cover the whole truncation")
+        }
+        if isPowerLost { test.disk.losePower() } else { test.disk.cancelPowerFailure() }
+        try test.restart()
+        #expect(Set(try test.offsets() + test.setAsideOffsets()) == Set(all))
+    }
+
+    @Test func `a full disk prevents the entry and leaves the log unchanged`() throws {
+        let test = try SetAsideLog()
+        test.disk.isFull = true
+        #expect(throws: FileError.self) { try test.setAsideAndTruncate(to: Offset(2)) }
+        #expect(try test.offsets() == all)
+        #expect(try test.store.entries().isEmpty)
+    }
+
+    /// The batches are the first of the log, one in the middle of a segment, the last of a sealed segment, and the
+    /// last but one of the log.
+    @Test(arguments: [0, 2, 7, 10])
+    func `recovery loses no record to any single flipped bit in a batch header`(index: Int) throws {
+        for bit in 0..<RecordBatchHeader.size * 8 {
+            let test = try SetAsideLog()
+            let place = test.places[index]
+            let original = test.disk.bytes(of: place.path)?.array
+            #expect(
+                test.disk.flipBit(bit % 8, ofByte: place.bytes.lowerBound + bit / 8, in: place.path)
+            )
+            try test.restart()
+            #expect(try test.offsets() == all, "bit \(bit)")
+            #expect(test.log.logEndOffset == Offset(24), "bit \(bit)")
+            #expect(!test.log.recoveryReport.hasLostSyncedData, "bit \(bit)")
+            // A leader epoch that does not decrease within its segment cannot be recognized as corrupt.
+            guard !(12..<16).contains(bit / 8) else { continue }
+            #expect(test.disk.bytes(of: place.path)?.array == original, "bit \(bit)")
+        }
+    }
+
+    @Test func `a flipped bit in the header of the last batch loses no record`() throws {
+        for bit in 0..<RecordBatchHeader.size * 8 {
+            let test = try SetAsideLog()
+            let place = test.places[11]
+            #expect(
+                test.disk.flipBit(bit % 8, ofByte: place.bytes.lowerBound + bit / 8, in: place.path)
+            )
+            try test.restart()
+            _ = try test.log.repairLastLeaderEpoch(current: LeaderEpoch(2))
+            #expect(try test.offsets().count == 24, "bit \(bit)")
+            #expect(test.log.latestEpoch == LeaderEpoch(2), "bit \(bit)")
+        }
+    }
+
+    @Test(arguments: [0, 2, 7, 10, 11])
+    func `a flipped bit in the records of a batch costs only that batch`(index: Int) throws {
+        let test = try SetAsideLog { _ in SharedBytes([UInt8](repeating: 0, count: 2000)) }
+        #expect(
+            test.disk.flipBit(
+                1, ofByte: test.places[index].bytes.lowerBound + 1500, in: test.places[index].path))
+        try test.restart()
+        #expect(try test.offsets() == all.filter { $0 / 2 != Int64(index) })
+        #expect(test.log.logEndOffset == Offset(24))
+        #expect(test.log.gapOffset == Offset(Int64(index) * 2))
+        #expect(test.log.recoveryReport.hasLostSyncedData)
+        let entry = try #require(try test.store.entries().first).entry
+        #expect(entry.impact == .committed)
+        #expect(try test.store.size(of: entry) == Int64(test.places[index].bytes.count))
+    }
+
+    /// Each value is a valid batch with the offset and epoch that would let it pass as part of the log.
+    @Test(arguments: [0, 5, 7, 9])
+    func `recovery does not resume at a batch that is embedded in a record's value`(index: Int)
+        throws
+    {
+        let embedded = try all.map {
+            try SetAsideLog.batch([SharedBytes(utf8: "x")], at: Offset($0 | 1)).bytes
+        }
+        let test = try SetAsideLog { embedded[$0] }
+        try test.overwrite([UInt8](repeating: 0x5a, count: 40), at: 0, ofBatch: index)
+        try test.restart()
+        #expect(try test.offsets() == all.filter { $0 / 2 != Int64(index) })
+    }
+
+    @Test func `recovery truncates at an unwritten sector and sets the later batches aside`() throws
+    {
+        let test = try SetAsideLog { _ in SharedBytes([UInt8](repeating: 7, count: 2000)) }
+        try test.overwrite([UInt8](repeating: 0, count: 1024), at: 500, ofBatch: 5)
+        try test.restart()
+        #expect(try test.offsets() == all.filter { $0 < 10 })
+        #expect(try test.setAsideOffsets() == all.filter { $0 >= 12 })
+        #expect(try test.store.entries().map(\.entry.impact) == [.possiblyCommitted])
+        #expect(!test.log.recoveryReport.hasLostSyncedData)
+    }
+
+    @Test func `recovery creates no entry for an incomplete last batch`() throws {
+        let test = try SetAsideLog()
+        test.disk.resize(test.places[11].path, to: test.places[11].bytes.upperBound - 5)
+        try test.restart()
+        #expect(test.log.logEndOffset == Offset(22))
+        #expect(try test.store.entries().isEmpty)
+    }
+
+    @Test(arguments: 1..<40)
+    func `a power loss at any step of skipping a corrupt batch costs only that batch`(steps: Int)
+        throws
+    {
+        let test = try SetAsideLog(seed: UInt64(steps))
+        try test.overwrite([UInt8](repeating: 0x5a, count: 40), at: 0, ofBatch: 5)
+        test.disk.losePower(afterOperations: steps) { [unowned test] in test.process.end() }
+        do { try test.restart() } catch { #expect(!test.process.isAlive) }
+        test.disk.losePower()
+        try test.restart()
+        #expect(try test.offsets() == all.filter { $0 / 2 != 5 })
+        #expect(test.log.gapOffset == Offset(10))
+    }
+
+    @Test func `a stray log is moved into the store and expires after the retention time`() throws {
+        let test = try SetAsideLog()
+        _ = try test.log.renameAsStray(UUID(high: 1, low: 2))
+        let entry = try #require(try test.store.moveStrayLogsIn(now: Timestamp(5000)) { 1 }.first)
+        #expect(try test.store.faultEntries().map(\.entry) == [entry])
+        #expect(entry.offsets == Offset(0)..<Offset(24) && entry.topicID == test.log.topicID)
+        #expect(try test.setAsideOffsets() == all)
+        #expect(try test.store.removeExpired(now: Timestamp(5999)) { _ in .seconds(1) }.isEmpty)
+        #expect(try test.store.removeExpired(now: Timestamp(6000)) { _ in .seconds(1) } == [entry])
+        #expect(try test.files.list(test.store.path).isEmpty)
+    }
+}
