@@ -51,6 +51,8 @@ FAULTS = [
     ("LogDirectoryUnavailable", {"martlet_stalled_log_directories": "1x60"}),
     ("DiskNearlyFull", {"martlet_log_directory_free_bytes": "10x60"}),
     ("CorruptSegments", {"martlet_log_damaged_segments": "1x60"}),
+    ("RecordsSetAside", {'martlet_set_aside_entries{impact="committed"}': "1x60"}),
+    (None, {'martlet_set_aside_entries{impact="possibly-committed"}': "1x60"}),
     ("MetadataErrors", {CONTROLLER + "metadataerrorcount": "1x60"}),
     ("MetadataErrors", {"kafka_server_brokermetadatametrics_metadata_apply_error_count": "1x60"}),
     ("EventLoopsBusy", {"kafka_network_socketserver_networkprocessoravgidle_percent": "0.1x60"}),
@@ -98,6 +100,11 @@ def variable_queries(dashboard):
     return found
 
 
+def series(name):
+    """Adds the labels of the scrape target to a metric's name, which may already have labels."""
+    return (name[:-1] + ", " if name.endswith("}") else name + "{") + 'job="martlet", instance="node"}'
+
+
 class Files(unittest.TestCase):
     def promtool(self, *arguments):
         done = subprocess.run(["promtool", *arguments], capture_output=True, text=True, timeout=TIMEOUT)
@@ -111,7 +118,7 @@ class Files(unittest.TestCase):
                          {f"Martlet{alert}" for alert, _ in FAULTS if alert})
         tests = [{
             "interval": "1m", "name": f"{alert} for {change}",
-            "input_series": [{"series": name + '{job="martlet", instance="node"}', "values": values}
+            "input_series": [{"series": series(name), "values": values}
                              for name, values in {**HEALTHY, **change}.items()],
             "promql_expr_test": [{
                 "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "30m",

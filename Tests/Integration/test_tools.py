@@ -552,7 +552,7 @@ CLUSTER_TOOLS = {
 # The tools that need no cluster connection, and the commands that start a server.
 OFFLINE_TOOLS = {
     "dump-log", "jmx", "metadata-shell", "server-stop", "storage", "up", "container-start", "reference", "server-start",
-    "schemas", "schema-registry-start",
+    "schemas", "schema-registry-start", "set-aside",
     "connect", "connect-standalone", "connect-distributed", "connect-internal-topics", "connect-mirror-maker",
     "console", "version", "help"}
 # Contradictory or invalid arguments for each tool.
@@ -612,6 +612,7 @@ WRONG = {
     "metadata-shell": ["ls"],
     "server-start": [],
     "server-stop": ["--process-role", "observer"],
+    "set-aside": ["list"],
     "storage": ["format"],
     "reference": ["completion", "tcsh"],
     "up": ["--nodes", "0"],

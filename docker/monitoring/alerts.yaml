@@ -94,6 +94,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has corrupt segments that no replica could repair."
           description: "Consumers cannot read the affected records. The node's log names the segments."
+      - alert: MartletRecordsSetAside
+        expr: martlet_set_aside_entries{impact="committed"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has set aside committed records, which may be missing from their partitions."
+          description: "Run `martlet set-aside list` on the node, and restore or discard the entries before they expire."
       - alert: MartletMetadataErrors
         expr: |
           kafka_controller_kafkacontroller_metadataerrorcount > 0

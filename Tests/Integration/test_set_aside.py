@@ -1,0 +1,377 @@
+"""Tests that nodes set records aside instead of destroying them, and that recovery continues after a corrupt batch."""
+
+import glob
+import json
+import os
+import shutil
+import struct
+import unittest
+
+from confluent_kafka import Producer
+
+import test_operations
+from browser import BrowserTestCase
+from checker import read_all
+from cluster import PORT_BASE, Cluster, run
+from databases import eventually
+from pages import Page, play
+from test_corruption import flip
+
+MIB = 1 << 20
+STORE = "__cluster_metadata-1.set-aside-stray"
+NO_CHECKPOINTS = {"replica_high_watermark_checkpoint_interval_ms": 3_600_000,
+                  "log_flush_offset_checkpoint_interval_ms": 3_600_000}
+
+
+def value(number, size=0):
+    return b"%d:" % number + b"x" * size
+
+
+def write(bootstrap, topic, numbers, size=0):
+    """Writes each record as a batch of its own, with acks=all."""
+    producer = Producer({"bootstrap.servers": bootstrap, "linger.ms": 0, "batch.num.messages": 1,
+                         "enable.idempotence": True, "log_level": 0})
+    failed = []
+    for number in numbers:
+        producer.produce(topic, value(number, size), partition=0, on_delivery=lambda error, _: failed.append(error))
+    assert producer.flush(120) == 0 and not any(failed), failed
+
+
+def read(bootstrap, topic):
+    records = read_all(bootstrap, topic, 0, timeout=90, **{"check.crcs": True})
+    return [int(text.split(b":")[0]) for _, text in records]
+
+
+def data(node):
+    return node.properties["log.dirs"]
+
+
+def batches(node, topic):
+    """Returns the file and the byte position of each batch of a partition."""
+    found = []
+    for path in sorted(glob.glob(os.path.join(data(node), f"{topic}-0", "*.log"))):
+        with open(path, "rb") as file:
+            contents = file.read()
+        position = 0
+        while position < len(contents):
+            found.append((path, position))
+            position += 12 + struct.unpack_from(">i", contents, position + 8)[0]
+    return found
+
+
+def tool(node, *arguments, check=True):
+    return run("set-aside", *arguments, "-c", node.config, check=check)
+
+
+def entries(node, topic):
+    return [entry for entry in json.loads(tool(node, "list", "--json").stdout)["entries"] if entry["topic"] == topic]
+
+
+def exported(node, entry, *flags):
+    lines = tool(node, "export", "--id", entry["id"], *flags).stdout.splitlines()
+    return [int(json.loads(line)["value"].split(":")[0]) for line in lines]
+
+
+def committed_entries(node):
+    prefix = 'martlet_set_aside_entries{impact="committed"}'
+    return next(float(line.split()[-1]) for line in node.metrics().splitlines() if line.startswith(prefix))
+
+
+def restart(node):
+    node.start()
+    node.wait_ready(90)
+
+
+def wait(what, condition):
+    return eventually(condition, what, 90)
+
+
+def make_stray_log(node, topic):
+    """Stops a node and gives one of its logs a topic ID that the metadata does not know."""
+    node.terminate()
+    with open(os.path.join(data(node), f"{topic}-0", "partition.metadata"), "w") as file:
+        file.write("version: 0\ntopic_id: SetAsideSetAsideSetAsA")
+
+
+class SetAsideCase(unittest.TestCase):
+    def begin(self, nodes, controllers=None, **settings):
+        """Starts a cluster. With `controllers=1`, node 1 is the only controller and hosts no replicas."""
+        cluster = Cluster(nodes, **settings)
+        self.addCleanup(cluster.stop)
+        for node in cluster.nodes.values() if controllers else ():
+            node.write_config(controller_quorum_voters=f"1@127.0.0.1:{cluster.controller_port(1)}")
+            if node.number > 1:
+                node.write_config(process_roles="broker", listeners=f"PLAINTEXT://127.0.0.1:{node.port}")
+        self.cluster = cluster.start(90)
+        self.bootstrap = f"127.0.0.1:{cluster.port(1)}"
+        return cluster.nodes.values()
+
+    def admin(self, name, *arguments, check=True):
+        return run(name, "--bootstrap-server", self.bootstrap, *arguments, check=check)
+
+    def create(self, topic, assignment):
+        self.admin("topics", "--create", "--topic", topic, "--replica-assignment", assignment,
+                   "--config", "min.insync.replicas=1", "--config", f"segment.bytes={MIB}")
+
+    def describe(self, topic):
+        return self.admin("topics", "--describe", "--topic", topic, check=False).stdout
+
+    def wait_for_isr(self, topic, count):
+        wait(f"{count} in-sync replicas",
+             lambda: self.describe(topic).partition("Isr: ")[2].split("\t")[0].count(",") == count - 1)
+
+
+class Truncation(SetAsideCase):
+    def test_an_unclean_election_after_kill_9_sets_the_acknowledged_records_aside(self):
+        _, old, new = self.begin(3, controllers=1, **NO_CHECKPOINTS)
+        self.create("orders", "2:3")
+        write(self.bootstrap, "orders", range(5), 100_000)
+        new.terminate()
+        # The tail begins inside the first segment, and includes three whole segments.
+        write(self.bootstrap, "orders", range(5, 35), 100_000)
+        old.kill()
+        restart(new)
+
+        def is_elected():
+            self.admin("leader-election", "--election-type", "unclean", "--all-topic-partitions", check=False)
+            return "Leader: 3" in self.describe("orders")
+        wait("the unclean election", is_elected)
+        write(self.bootstrap, "orders", [100])
+        restart(old)
+        self.wait_for_isr("orders", 2)
+        [entry] = entries(old, "orders")
+        self.assertEqual((entry["reason"], entry["impact"], entry["startOffset"], entry["endOffset"]),
+                         ("truncation", "committed", 5, 35))
+        self.assertEqual(exported(old, entry), list(range(5, 35)))
+        self.assertEqual(exported(old, entry, "--from-offset", "33"), [33, 34])
+        self.assertIn("baseOffset: 5", run("dump-log", "--files", f"{entry['path']}/{5:020}.log").stdout)
+        wait("the metric", lambda: committed_entries(old) == 1)
+        for name in "status", "doctor":
+            report = self.admin(name, check=False)
+            self.assertEqual(report.returncode, 2, report.stdout)
+            self.assertIn("orders-0 offsets 5 to 34 (truncation)", report.stdout)
+        tool(old, "restore", "--id", entry["id"], "--topic", "orders", "--bootstrap-server", self.bootstrap)
+        self.assertEqual(read(self.bootstrap, "orders"), [*range(5), 100, *range(5, 35)])
+        tool(old, "discard", "--id", entry["id"])
+        wait("a healthy status", lambda: self.admin("status", check=False).returncode == 0)
+        self.assertEqual(committed_entries(old), 0)
+
+    def test_the_unacknowledged_tail_of_a_crashed_leader_is_kept_without_a_warning(self):
+        _, old, new = self.begin(3, controllers=1, broker_session_timeout_ms=6000)
+        self.create("orders", "2:3")
+        write(self.bootstrap, "orders", range(3))
+        producer = Producer({"bootstrap.servers": self.bootstrap, "acks": 1, "log_level": 0})
+        producer.produce("orders", value(3))
+        self.assertEqual(producer.flush(60), 0)
+        # A fetch that was waiting when the follower paused receives the first record, but not the second.
+        new.pause()
+        for number in 4, 5:
+            producer.produce("orders", value(number) * 200_000)
+            self.assertEqual(producer.flush(60), 0)
+        old.kill()
+        new.resume()
+        wait("the new leader", lambda: "Leader: 3" in self.describe("orders"))
+        restart(old)
+        self.wait_for_isr("orders", 2)
+        [entry] = entries(old, "orders")
+        self.assertEqual((entry["impact"], exported(old, entry)[-1]), ("possibly-committed", 5))
+        wait("the note", lambda: "cannot prove" in self.admin("status", check=False).stdout)
+        self.assertEqual(self.admin("status", check=False).returncode, 0)
+
+
+class MetadataRollback(SetAsideCase):
+    def test_brokers_keep_their_logs_and_metadata_when_the_controller_returns_from_a_backup(self):
+        controller, first, second = self.begin(3, controllers=1)
+        self.create("moved", "2")
+        controller.terminate()
+        shutil.copytree(data(controller), data(controller) + ".backup")
+        restart(controller)
+        self.create("created", "3")
+        plan = os.path.join(self.cluster.directory, "plan.json")
+        with open(plan, "w") as file:
+            json.dump({"version": 1, "partitions": [{"topic": "moved", "partition": 0, "replicas": [3]}]}, file)
+        self.admin("reassign-partitions", "--execute", "--reassignment-json-file", plan)
+        wait("the reassignment", lambda: "Replicas: 3\t" in self.describe("moved"))
+        for topic in "moved", "created":
+            write(self.bootstrap, topic, range(10))
+        for node in controller, first, second:
+            node.kill()
+        shutil.rmtree(data(controller))
+        os.rename(data(controller) + ".backup", data(controller))
+        # The brokers reject a leader from an earlier term, and each restart starts a new term.
+        for _ in range(2):
+            restart(controller)
+            controller.terminate()
+        for node in controller, first, second:
+            restart(node)
+        for topic in "moved", "created":
+            [entry] = wait(f"the entry of {topic}", lambda: entries(second, topic))
+            self.assertEqual((entry["reason"], exported(second, entry)), ("stray-log", list(range(10))))
+        [entry] = entries(second, "__cluster_metadata")
+        files = ",".join(glob.glob(os.path.join(entry["path"], "*.log")))
+        self.assertIn('"name":"created"', run("dump-log", "--cluster-metadata-decoder", "--files", files).stdout)
+        refused = tool(second, "restore", "--id", entry["id"], "--topic", "moved", check=False)
+        self.assertIn("contains cluster metadata", refused.stderr)
+
+
+class Recovery(SetAsideCase):
+    def test_a_flipped_bit_in_any_header_field_costs_no_record_with_one_replica(self):
+        [node] = self.begin(1, **NO_CHECKPOINTS)
+        # The byte positions are in the base offset, length, leader epoch, magic, CRC, attributes, last offset delta,
+        # timestamp, producer ID and record count.
+        cases = {f"byte-{byte}-batch-{index}": (byte, index)
+                 for byte in (0, 6, 8, 11, 13, 16, 18, 22, 26, 30, 45, 60) for index in (10, 29)}
+        for topic in cases:
+            self.create(topic, "1")
+            write(self.bootstrap, topic, range(30), 50_000)
+        node.kill()
+        for topic, (byte, index) in cases.items():
+            path, position = batches(node, topic)[index]
+            flip(path, position + byte)
+        restart(node)
+        for topic in cases:
+            with self.subTest(topic):
+                write(self.bootstrap, topic, [30])
+                self.assertEqual(read(self.bootstrap, topic), list(range(31)))
+        self.assertEqual(committed_entries(node), 0)
+
+    def test_a_destroyed_header_or_a_flipped_record_bit_costs_only_that_batch_with_one_replica(self):
+        [node] = self.begin(1, **NO_CHECKPOINTS)
+        for topic in "header", "record":
+            self.create(topic, "1")
+            write(self.bootstrap, topic, range(300), 10_000)
+        node.kill()
+        path, position = batches(node, "record")[10]
+        flip(path, position + 5000)
+        path, position = batches(node, "header")[10]
+        with open(path, "r+b") as file:
+            file.seek(position)
+            file.write(b"\xa5" * 61)
+        for _ in range(2):
+            restart(node)
+            for topic in "header", "record":
+                self.assertEqual(read(self.bootstrap, topic), [n for n in range(300) if n != 10])
+                [entry] = entries(node, topic)
+                self.assertEqual((entry["impact"], entry["startOffset"], entry["endOffset"]), ("committed", 10, 11))
+            node.kill()
+
+    def test_a_replica_that_skipped_a_batch_fetches_it_again_from_the_new_leader(self):
+        _, damaged, intact = self.begin(3, controllers=1, **NO_CHECKPOINTS)
+        self.create("orders", "2:3")
+        write(self.bootstrap, "orders", range(30), 1000)
+        damaged.kill()
+        wait("the new leader", lambda: "Leader: 3" in self.describe("orders"))
+        path, position = batches(damaged, "orders")[10]
+        flip(path, position + 500)
+        restart(damaged)
+        self.wait_for_isr("orders", 2)
+        intact.terminate()
+        self.assertEqual(read(self.bootstrap, "orders"), list(range(30)))
+        self.assertIn("corruptBatchSkipped", damaged.tail(1000))
+
+    def test_a_read_triggers_the_repair_of_a_header_below_the_recovery_point_with_one_replica(self):
+        [node] = self.begin(1)
+        self.create("orders", "1")
+        write(self.bootstrap, "orders", range(30), 100_000)
+        node.terminate()
+        path, position = batches(node, "orders")[3]
+        flip(path, position + 16)
+        restart(node)
+        self.assertEqual(read(self.bootstrap, "orders"), list(range(30)))
+        self.assertIn("segmentRepaired", node.tail(1000))
+
+
+class Command(SetAsideCase):
+    def stray_entry(self, node):
+        make_stray_log(node, "orders")
+        restart(node)
+        return wait("the entry", lambda: entries(node, "orders"))[0]
+
+    def test_export_omits_aborted_and_open_transactions(self):
+        [node] = self.begin(1, transaction_state_log_replication_factor=1, transaction_state_log_min_isr=1,
+                            transaction_state_log_num_partitions=1)
+        self.create("orders", "1")
+        producer = Producer({"bootstrap.servers": self.bootstrap, "transactional.id": "id", "log_level": 0})
+        producer.init_transactions(60)
+        for number, end in enumerate([producer.commit_transaction, producer.abort_transaction, producer.flush]):
+            producer.begin_transaction()
+            producer.produce("orders", value(number))
+            producer.flush(60)
+            end(60)
+        entry = self.stray_entry(node)
+        self.assertEqual(exported(node, entry), [0])
+        self.assertEqual(exported(node, entry, "--include-open-transactions"), [0, 2])
+
+    def test_restore_refuses_bad_input_before_it_appends_a_record(self):
+        [node] = self.begin(1)
+        self.create("orders", "1")
+        write(self.bootstrap, "orders", range(5), 1000)
+        path, position = batches(node, "orders")[3]
+        entry = self.stray_entry(node)
+        other = Cluster(1, port_base=PORT_BASE + 10)
+        self.addCleanup(other.stop)
+        other.start(90).create_topic("orders")
+
+        def restore(*flags, topic="orders", bootstrap=self.bootstrap, entry_id=entry["id"]):
+            return tool(node, "restore", "--id", entry_id, "--topic", topic, "--bootstrap-server", bootstrap, *flags,
+                        check=False)
+
+        def assert_refused(message, result):
+            self.assertEqual(result.returncode, 1)
+            self.assertIn(message, result.stdout + result.stderr)
+        assert_refused("belongs to cluster", restore(bootstrap=other.bootstrap))
+        assert_refused("does not exist", restore(topic="missing"))
+        assert_refused("no set-aside entry", restore(entry_id="../orders-0"))
+        flip(os.path.join(entry["path"], os.path.basename(path)), position + 500)
+        assert_refused("are corrupt", restore())
+        self.assertEqual(read(self.bootstrap, "orders") + read(other.bootstrap, "orders"), [])
+        self.assertEqual(restore("--skip-corrupt").returncode, 0)
+        self.assertEqual(read(self.bootstrap, "orders"), [0, 1, 2, 4])
+        node.write_config(node_id=1, log_dirs=f"{data(node)},{data(other.nodes[1])}")
+        assert_refused("belongs to cluster", tool(node, "discard", "--id", entry["id"], check=False))
+        self.assertTrue(os.path.exists(entry["path"]))
+
+    def test_an_entry_survives_restarts_until_its_retention_time_has_passed(self):
+        [node] = self.begin(1, log_set_aside_retention_ms=-1)
+        self.create("orders", "1")
+        write(self.bootstrap, "orders", range(5))
+        entry = self.stray_entry(node)
+        node.kill()
+        restart(node)
+        self.assertEqual(committed_entries(node), 1)
+        node.kill()
+        self.assertEqual(exported(node, entry), list(range(5)))
+        node.write_config(log_set_aside_retention_ms=1000)
+        restart(node)
+        wait("the expiry", lambda: committed_entries(node) == 0)
+        self.assertEqual(os.listdir(os.path.join(data(node), STORE)), [])
+
+
+class Console(BrowserTestCase):
+    def test_the_overview_and_the_doctor_page_report_committed_records_that_were_set_aside(self):
+        cluster = self.start(Cluster(1))
+        cluster.create_topic("orders")
+        write(cluster.bootstrap, "orders", range(5))
+        make_stray_log(cluster.nodes[1], "orders")
+        restart(cluster.nodes[1])
+        wait("the metric", lambda: committed_entries(cluster.nodes[1]) == 1)
+        self.open(cluster)
+        self.browser.shows("Committed records were set aside", ".page-title")
+        self.browser.shows("orders-0 offsets 0 to 4 (stray-log)", ".notice")
+        self.browser.go("doctor")
+        self.browser.shows("Broker 1 has set aside committed records")
+
+
+class Runbook(Page):
+    ours = test_operations.Operations.ours
+
+    def test_the_commands_for_set_aside_records_in_the_runbook_work(self):
+        self.addCleanup(test_operations.Operations.end_what_pages_started, self)
+        test_operations.Operations.nodes(self)
+        blocks = [block for block in play("docs/operations/disaster-recovery.md")
+                  if block.heading == "Records were set aside"]
+        for block in blocks:
+            output = self.shell(f"exec 2>&1\n{self.path}{self.ours(block.script)}", timeout=test_operations.LIMIT)
+            for line in block.output:
+                self.assertRegex(output, test_operations.masked(line))
+        self.assertIn("1 2 3 4 5 6", output)
