@@ -4,6 +4,7 @@ import Model
 import Ports
 import Records
 import SimulatedIO
+import TestSupport
 import Testing
 
 /// A log of twelve batches with two records each, in three segments and two leader epochs, on a simulated disk.

@@ -12,9 +12,9 @@ public import Ports
 /// directory whose name it can parse, unless the topic in that name is `__cluster_metadata`. The store's name therefore
 /// parses as a stray log of that topic.
 ///
-/// An entry exists from the moment at which its log directory appears in it, which is one atomic rename. The store is on
-/// the same file system as the logs, so moving a log in or out copies no data. All methods block on disk I/O, and they
-/// may run on any thread.
+/// An entry exists from the moment at which its log directory appears in it, which is one atomic rename. The store is
+/// on the same file system as the logs, so moving a log in or out copies no data. All methods block on disk I/O, and
+/// they may run on any thread.
 public struct SetAsideStore: Sendable {
     /// The name of the store's directory within a log directory.
     public static let directoryName = LogDirectoryName.setAsideStore

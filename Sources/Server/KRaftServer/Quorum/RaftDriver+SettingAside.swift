@@ -10,7 +10,7 @@ internal import Telemetry
 /// Sets aside the metadata that this node removes from its log (decision 0143).
 ///
 /// Raft never truncates below the high watermark, but a node does not know its high watermark after a restart. If the
-/// quorum has gone back to an earlier state, the truncated records may therefore be the only copy of committed metadata.
+/// quorum has gone back to an earlier state, the truncated records may be the only copy of committed metadata.
 extension RaftDriver {
     private static let setAsideRetryBackoff = Duration.seconds(1)
     /// The longest time for which a leader appends records without committing them. A leader that a majority does not
@@ -36,7 +36,7 @@ extension RaftDriver {
         }
     }
 
-    /// Sets aside the whole log, which `snapshot` replaces, and then calls `remove` with the directory for its segments.
+    /// Sets aside the whole log, which `snapshot` replaces, and then calls `remove` with the segments' directory.
     func setAsideLog(replacedBy snapshot: OffsetAndEpoch, then remove: @escaping (String?) -> Void)
     {
         setAside(store.impact(ofReplacingLogWith: snapshot), then: remove) {

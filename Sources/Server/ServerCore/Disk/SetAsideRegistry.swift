@@ -9,7 +9,7 @@ public import Wire
 
 /// The node's current view of its set-aside entries, without the logs of deleted topics. Any thread can use it.
 public final class SetAsideRegistry: Sendable {
-    /// The private tagged field with which a DescribeLogDirs request asks for the summary (decision 0145).
+    /// The private tagged field that carries the summary in DescribeLogDirs (decision 0145).
     public static let tag: UInt32 = 0x4d4c + 20
     /// The maximum number of entries that the summary names.
     private static let maxExamples = 5

@@ -3,8 +3,8 @@ public import Metadata
 public import Model
 internal import Synchronization
 
-/// The facts about this broker's replicas that the current metadata image no longer shows. The node collects them while
-/// it replays the metadata log, so they include the time during which it was down, back to its latest snapshot.
+/// The past assignments and elections of this broker's replicas. The node collects them while it replays the metadata
+/// log, so they include the time during which it was down, back to its latest snapshot.
 public final class ReplicaHistory: Sendable {
     private struct Leadership {
         /// The last broker that was the leader.
