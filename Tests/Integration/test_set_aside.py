@@ -275,7 +275,10 @@ class Recovery(SetAsideCase):
         write(self.bootstrap, "orders", range(30), 100_000)
         node.terminate()
         path, position = batches(node, "orders")[3]
-        flip(path, position + 16)
+        flip(path, position + 9)
+        # The broker verifies only the data that it reads from the disk.
+        with open(path, "rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         restart(node)
         self.assertEqual(read(self.bootstrap, "orders"), list(range(30)))
         self.assertIn("segmentRepaired", node.tail(1000))
