@@ -27,6 +27,7 @@ public final class BrokerServer: Sendable {
     let listenerShard: LoopBound<Shard>?
     let cluster: LoopBound<ControlPlane>
     private let logMaintenance: LoopBound<LogMaintenanceScheduler>
+    private let setAsideMonitor: SetAsideMonitor
     private let socketServer: SocketServer
     let metricsListener: MetricsServer?
     /// The server on `metrics.listener`. `metricsListener` is the server on `http.listener`.
@@ -106,6 +107,7 @@ public final class BrokerServer: Sendable {
                 node, shards, brokerStorage, on: node.httpLoop)
             metricsListener = try Self.listenForMetrics(node, collectors, brokerStorage)
             dedicatedMetricsListener = try MetricsServer.dedicated(node, collectors, brokerStorage)
+            setAsideMonitor = SetAsideMonitor(node: node, directories: checked.directories)
             storage = try NodeStorage.open(
                 checked, world: node.world, log: node.logging.log("storage"))
             controlPlane = try Self.makeControlPlane(
@@ -148,7 +150,7 @@ public final class BrokerServer: Sendable {
         let loading = StartupLogLoader(
             node: node, shards: group.logReceivers, directories: directories,
             now: node.world.dataLoops[0].wallTime
-        ) { outcome in
+        ) { [setAsideMonitor] outcome in
             cluster.post { controlPlane in
                 node.remainingLogCount = 0
                 if let fault = outcome.errorMessage {
@@ -158,6 +160,7 @@ public final class BrokerServer: Sendable {
                 // Persist any data loss before rewriting the checkpoints, which are the evidence of that loss.
                 controlPlane.logsLoaded(after: outcome.previousRun)
                 logMaintenance.take().start()
+                setAsideMonitor.start()
             }
         }
         cluster.post { controlPlane in
@@ -305,6 +308,7 @@ public final class BrokerServer: Sendable {
         let logMaintenance = logMaintenance
         let (socketServer, metricsListener) = (socketServer, metricsListener)
         let (dedicatedMetricsListener, denials) = (dedicatedMetricsListener, node.denials)
+        setAsideMonitor.stop()
         node.log.info("stopping", ["node": node.configuration.nodeID.rawValue])
         cluster.post { controlPlane in
             let epoch = controlPlane.lifecycle?.epoch ?? .none
