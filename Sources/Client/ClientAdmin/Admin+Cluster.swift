@@ -1,4 +1,5 @@
 public import ClientCore
+internal import InternalRecords
 public import Model
 internal import Wire
 internal import WireMessages
@@ -23,7 +24,8 @@ extension Admin {
                     id: BrokerID(broker.brokerID),
                     address: ServerAddress(
                         host: broker.host, port: UInt16(clamping: broker.port)),
-                    rack: broker.rack, isFenced: broker.isFenced)
+                    rack: broker.rack, isFenced: broker.isFenced,
+                    duplicateAddress: DuplicateBrokerField.address(in: broker.unknownTaggedFields))
             }
             return ClusterDescription(
                 clusterID: response.clusterID, controllerID: BrokerID(response.controllerID),

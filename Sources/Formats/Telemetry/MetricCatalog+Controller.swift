@@ -50,6 +50,17 @@ extension MetricCatalog {
     public static let uncleanElections = MetricDefinition(
         "kafka_controller_controllerstats_uncleanleaderelections_total", .counter,
         "Leaders elected from outside the ISR. Such an election can lose data.")
+    public static let pendingLogComparisons = MetricDefinition(
+        "martlet_controller_pending_log_comparisons", .gauge,
+        "Partitions whose election waits for other replicas, because the available replica restarted "
+            + "uncleanly.")
+    public static let logComparisonTimeouts = MetricDefinition(
+        "martlet_controller_log_comparison_timeouts_total", .counter,
+        "Leaders elected after `election.log.comparison.timeout.ms` without comparing all replicas."
+    )
+    public static let brokerIDConflict = MetricDefinition(
+        "martlet_broker_id_conflict", .gauge,
+        "1 while another running process uses this broker's ID. Must be 0.")
     public static let balancerPendingMoves = MetricDefinition(
         "martlet_balancer_pending_moves", .gauge,
         "Partitions that the balancer has yet to move, including those that it is moving.")
@@ -66,7 +77,7 @@ extension MetricCatalog {
         fencedBrokers, globalTopics, globalPartitions, metadataErrors, lastAppliedRecordOffset,
         lastCommittedRecordOffset, lastAppliedRecordTimestamp, lastAppliedRecordLag,
         timedOutHeartbeats, newActiveControllers, controllerEventsStarted,
-        controllerEventsTimedOut, uncleanElections, balancerPendingMoves, balancerMovesInFlight,
-        balancerBlocked,
+        controllerEventsTimedOut, uncleanElections, pendingLogComparisons, logComparisonTimeouts,
+        brokerIDConflict, balancerPendingMoves, balancerMovesInFlight, balancerBlocked,
     ]
 }

@@ -1,9 +1,10 @@
 internal import Bytes
-package import Configuration
+internal import Configuration
 internal import Controller
+internal import LogManager
 package import Model
 internal import Ports
-package import Replication
+internal import Replication
 internal import ServerCore
 internal import Telemetry
 internal import Wire
@@ -30,8 +31,10 @@ package final class BrokerLifecycleManager {
         package let rack: Identifier?
         /// The log directories, including failed ones whose ID is known. Heartbeats report which have failed.
         package let directories: [DirectoryID]
-        /// The broker epoch under which the directories were last used, or `.none` after an unclean shutdown.
+        /// The broker epoch under which the directories were last used, or `.none` if they may have lost data.
         var previousEpoch = BrokerEpoch.none
+        /// True if the previous process shut down cleanly.
+        var followsCleanShutdown = false
 
         package init(
             brokerID: BrokerID, clusterID: String, incarnationID: UUID, endpoints: [Endpoint],
@@ -70,6 +73,8 @@ package final class BrokerLifecycleManager {
     private let node: Node
     private let loop: any EventLoop
     private let channel: ControllerChannel
+    private let logEnds: LogEndCollector
+    private var idConflicts: BrokerIDConflictMonitor
     package private(set) var epoch = BrokerEpoch.none
     /// Returns the metadata offset that all loops have applied.
     var appliedOffset: () -> Offset = { .none }
@@ -88,6 +93,8 @@ package final class BrokerLifecycleManager {
     var unfenced: (() -> Void)?
     /// Called when the controlled shutdown has finished and the process may stop.
     var shutdownCompleted: (() -> Void)?
+    /// Called after each failed registration of a duplicate, with true if the active controller has responded.
+    var duplicateRejected: ((_ hasReachedController: Bool) -> Void)?
     /// Called with the reason when the broker cannot join the cluster.
     var failed: ((String) -> Void)?
 
@@ -111,13 +118,15 @@ package final class BrokerLifecycleManager {
     private var isShuttingDown = false
     private var isStopped = false
     private var registrationDeadline: Instant?
-    private var controllerID: BrokerID?
+    private(set) var controllerID: BrokerID?
     private var lease: LeadershipLease {
         didSet { node.lease.set(lease) }
     }
 
-    init(registration: Registration, node: Node) {
+    init(registration: Registration, node: Node, shards: [LoopBound<any MetadataListener>]) {
         self.registration = registration
+        logEnds = LogEndCollector(node: node, shards: shards)
+        idConflicts = BrokerIDConflictMonitor(processID: registration.incarnationID, node: node)
         self.node = node
         loop = node.world.metadataLoop
         lease = LeadershipLease(node.configuration.leaseTiming)
@@ -125,6 +134,7 @@ package final class BrokerLifecycleManager {
             clientID: "broker-\(registration.brokerID.rawValue)-heartbeat", loop: loop,
             transport: node.world.transport, security: node.controllerSecurity)
         channel.disconnected = { [weak self] reason in self?.connectionLost(reason) }
+        logEnds.collected = { [weak self] in self?.sendHeartbeat() }
     }
 
     /// The incarnation ID for this broker's registration. If the previous process crashed while registering, `start`
@@ -132,10 +142,11 @@ package final class BrokerLifecycleManager {
     var incarnationID: UUID { registration.incarnationID }
 
     /// - Parameters:
-    ///   - previousEpoch: The broker epoch under which the directories were last used.
+    ///   - run: The previous broker process, as recorded in the log directories.
     ///   - incarnationID: The incarnation ID to register with. It must already be persisted in the directories.
-    func start(previousEpoch: BrokerEpoch, as incarnationID: UUID) {
-        registration.previousEpoch = previousEpoch
+    func start(after run: PreviousBrokerRun, as incarnationID: UUID) {
+        registration.previousEpoch = run.epoch
+        registration.followsCleanShutdown = run.isCleanShutdown
         registration.incarnationID = incarnationID
         registrationDeadline = loop.now + node.configuration.registrationTimeout
         register()
@@ -156,9 +167,15 @@ package final class BrokerLifecycleManager {
     private func register() {
         guard !isStopped else { return }
         registeredEndpoints = registration.endpoints
-        channel.send(
-            makeRegistrationRequest(), versions: Self.registrationVersions, timeout: .seconds(5)
-        ) { [weak self] in self?.handleRegistrationResponse($0) }
+        var request = makeRegistrationRequest()
+        let process = BrokerProcess(
+            id: idConflicts.processID, followsCleanShutdown: registration.followsCleanShutdown,
+            isDuplicate: idConflicts.isDuplicate)
+        request.unknownTaggedFields.append(
+            MembershipFields.field(process, previousEpoch: registration.previousEpoch))
+        channel.send(request, versions: Self.registrationVersions, timeout: .seconds(5)) {
+            [weak self] in self?.handleRegistrationResponse($0)
+        }
     }
 
     private func makeRegistrationRequest() -> BrokerRegistrationRequest {
@@ -183,7 +200,9 @@ package final class BrokerLifecycleManager {
         }
         request.rack = registration.rack
         request.logDirs = registration.directories.map(\.uuid)
-        request.previousBrokerEpoch = registration.previousEpoch.rawValue
+        if registration.followsCleanShutdown {
+            request.previousBrokerEpoch = registration.previousEpoch.rawValue
+        }
         return request
     }
 
@@ -227,6 +246,7 @@ package final class BrokerLifecycleManager {
         case .success(let response) where response.errorCode == .none:
             failedAttempts = 0
             lastFailureCause = nil
+            idConflicts.registered()
             epoch = BrokerEpoch(response.brokerEpoch)
             isEpochPersisted = false
             registrationDeadline = nil
@@ -236,6 +256,10 @@ package final class BrokerLifecycleManager {
                 ["broker": registration.brokerID.rawValue, "epoch": epoch.rawValue])
             registered?(epoch)
         case .success(let response):
+            if response.errorCode == .duplicateBrokerRegistration {
+                let isConfirmed = MembershipFields.hasDuplicateVerdict(response.unknownTaggedFields)
+                idConflicts.registrationRejected(isConfirmed: isConfirmed, now: loop.now)
+            }
             handleRegistrationFailure(
                 response.errorCode.name, isFatal: response.errorCode.isFatalForRegistration)
         case .failure(let error):
@@ -248,6 +272,7 @@ package final class BrokerLifecycleManager {
             failed?("The controller rejected this broker's registration: \(cause)")
             return
         }
+        guard !idConflicts.isDuplicate else { return retryAsDuplicate(after: cause) }
         if let registrationDeadline, loop.now >= registrationDeadline {
             failed?(
                 "The broker did not register within initial.broker.registration.timeout.ms. "
@@ -258,6 +283,21 @@ package final class BrokerLifecycleManager {
         if cause != lastFailureCause { node.log.info("registrationRejected", ["cause": cause]) }
         lastFailureCause = cause
         loop.scheduleTimer(at: loop.now + nextBackoff()) { [weak self] in self?.register() }
+    }
+
+    /// Keeps a duplicate running until its registration times out, so that the conflict can be observed.
+    private func retryAsDuplicate(after cause: String) {
+        duplicateRejected?(cause == ErrorCode.duplicateBrokerRegistration.name)
+        // A broker that was replaced during a long pause has served before, and has no deadline yet.
+        if node.state == .running { node.state = .recovery }
+        let deadline = registrationDeadline ?? loop.now + node.configuration.registrationTimeout
+        registrationDeadline = deadline
+        guard loop.now < deadline else {
+            failed?(BrokerIDConflictMonitor.duplicateMessage)
+            return
+        }
+        let retry = loop.now + BrokerIDConflictMonitor.duplicateRetryInterval
+        loop.scheduleTimer(at: retry) { [weak self] in self?.register() }
     }
 
     private func nextBackoff() -> Duration {
@@ -284,7 +324,8 @@ package final class BrokerLifecycleManager {
         }
     }
 
-    private func sendHeartbeat() {
+    /// Sends a heartbeat now, or as soon as the heartbeat in flight has completed.
+    func sendHeartbeat() {
         guard epoch != .none, isEpochPersisted, !isStopped else { return }
         guard !isHeartbeatInFlight else {
             mustRepeat = true
@@ -301,6 +342,9 @@ package final class BrokerLifecycleManager {
         request.offlineLogDirs = offlineDirectories.filter { $0 != .lost }.map(\.uuid)
         sentCordonedDirectories = currentCordonedDirectories
         request.cordonedLogDirs = sentCordonedDirectories?.map(\.uuid)
+        request.unknownTaggedFields += MembershipFields.fields(logEnds.takeLogEnds())
+        request.unknownTaggedFields += MembershipFields.fields(
+            echoing: idConflicts.processIDsToEcho)
         let sentAt = loop.now
         channel.send(
             request, versions: Self.heartbeatVersions,
@@ -349,6 +393,9 @@ package final class BrokerLifecycleManager {
     }
 
     private func applyHeartbeatResponse(_ response: BrokerHeartbeatResponse) {
+        let fields = response.unknownTaggedFields
+        logEnds.collect(MembershipFields.logEndRequests(in: fields))
+        idConflicts.heartbeatSucceeded(listing: MembershipFields.rejectedProcesses(in: fields))
         if response.shouldShutDown, isShuttingDown {
             node.state = .shuttingDown
             shutdownCompleted?()
@@ -425,27 +472,6 @@ package final class BrokerLifecycleManager {
         isStopped = true
         channel.disconnected = nil
         channel.close()
-    }
-}
-
-extension NodeConfiguration {
-    /// True if no-op records are written at least once per check-quorum timeout (1.5 times the quorum fetch timeout). A
-    /// deposed controller then attempts a write before that timeout expires.
-    package var hasFrequentNoOps: Bool {
-        noOpInterval > .zero && noOpInterval <= quorumFetchTimeout * 3 / 2
-    }
-
-    /// The timing parameters of this broker's lease.
-    package var leaseTiming: LeadershipLease.Timeouts {
-        // Without no-op records, only the check-quorum timeout reveals to a controller that it was deposed.
-        let check = quorumFetchTimeout * 3 / 2
-        return LeadershipLease.Timeouts(
-            longest: min(brokerSessionTimeout, ControllerSettings.leaseMax),
-            quorumFetchTimeout: quorumFetchTimeout,
-            idleMax: noOpInterval > .zero ? min(noOpInterval, check) : check,
-            heartbeatInterval: heartbeatInterval,
-            connectionGrace: ControllerSettings.connectionGrace,
-            activationGrace: ControllerSettings.activationGrace)
     }
 }
 

@@ -81,7 +81,9 @@ package final class ControlPlane {
             loop: node.world.metadataLoop, store: quorum,
             bytesMax: Int64(node.configuration.snapshotAfterBytes),
             interval: interval > .zero ? interval : nil, image: { publisher.snapshotImage })
-        lifecycle = registration.map { BrokerLifecycleManager(registration: $0, node: node) }
+        lifecycle = registration.map {
+            BrokerLifecycleManager(registration: $0, node: node, shards: shards)
+        }
         lifecycle?.offlineDirectories = storage.directories.filter(\.isOffline).map(\.id)
         let channel = ControllerChannel(
             clientID: "broker-\(node.configuration.nodeID.rawValue)", loop: loop,
@@ -127,7 +129,7 @@ package final class ControlPlane {
         persistRegistration(StoredRegistration(run.epoch, pendingIncarnationID: incarnationID)) {
             [weak self] in
             guard self?.isShuttingDown == false else { return }
-            lifecycle.start(previousEpoch: run.epoch, as: incarnationID)
+            lifecycle.start(after: run, as: incarnationID)
         }
     }
 
@@ -137,6 +139,10 @@ package final class ControlPlane {
         lifecycle.cordonedDirectories = { [weak self] in self?.cordonedDirectories }
         lifecycle.registered = { [weak self] epoch in self?.registered(epoch) }
         publisher.dynamicConfigs.endpointsChanged = { [weak lifecycle] in lifecycle?.advertise($0) }
+        publisher.logComparisonMayHaveStarted = { [weak lifecycle] in lifecycle?.sendHeartbeat() }
+        lifecycle.duplicateRejected = { [weak self] in
+            self?.isolateDuplicateController(hasReachedController: $0)
+        }
         lifecycle.unfenced = { [weak self] in self?.serving?() }
         lifecycle.failed = { [weak self] in self?.failed?($0) }
         stalls.checked = { [weak self] needsFencing in

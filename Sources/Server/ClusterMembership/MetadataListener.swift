@@ -1,3 +1,4 @@
+package import Controller
 package import Metadata
 package import Model
 package import Replication
@@ -18,6 +19,9 @@ package protocol MetadataListener: AnyObject, SendableMetatype {
     func credentialsChanged(_ credentials: ScramCredentials)
     /// Reports the epoch of this broker's new registration.
     func brokerRegistered(at epoch: BrokerEpoch)
+    /// Returns the end of a replica's log, or nil if the shard has no usable log or has not applied the requested
+    /// leader epoch yet.
+    func logEnd(for request: LogEndRequest) -> ReplicaLogEnd?
     /// Delivers the controller's response to an ISR change.
     func handleAlterPartitionOutcome(_ proposal: ISRProposal, _ verdict: AlterPartitionOutcome)
     /// Notifies the shard of the followers that have stopped fetching while this broker's leadership lease is expired.

@@ -37,6 +37,8 @@ package final class MetadataPublisher {
     }
     /// Called when `appliedOffset` advances.
     var appliedOffsetAdvanced: (() -> Void)?
+    /// Called after a published change that may make the controller request this broker's log ends (decision 0138).
+    var logComparisonMayHaveStarted: (() -> Void)?
     private let lastOffset: Gauge
     private let lastTimestamp: Gauge
     private let failures: Counter
@@ -195,6 +197,9 @@ package final class MetadataPublisher {
             }
         }
         LeaderChangeListener(node: node, shards: shards).metadataPublished(image, delta)
+        if !delta.brokers.isEmpty, image.allBrokers.contains(where: \.hasUnverifiedLogs) {
+            logComparisonMayHaveStarted?()
+        }
     }
 
     /// Publishes ACLs independently of the image, because a combined node serves controller requests before its broker

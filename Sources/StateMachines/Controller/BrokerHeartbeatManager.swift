@@ -13,6 +13,8 @@ struct BrokerHeartbeatManager: Sendable {
         /// state.
         let epoch: BrokerEpoch
         let session: Duration
+        /// The time at which the broker registered or this controller became active, whichever is later.
+        let trackedSince: Instant
         var isFenced: Bool
         /// The time of the last heartbeat, or nil before the first heartbeat to this controller.
         var lastHeartbeat: Instant?
@@ -66,7 +68,8 @@ struct BrokerHeartbeatManager: Sendable {
     ///
     /// - Parameter offset: The metadata log offset of the change.
     mutating func registered(
-        _ broker: BrokerRegistration, at offset: Offset, session: Duration, deadline: Instant
+        _ broker: BrokerRegistration, at offset: Offset, session: Duration, deadline: Instant,
+        now: Instant
     ) {
         if var known = heartbeatStates[broker.id], known.epoch == broker.epoch {
             if known.isFenced, !broker.isFenced { known.deadline = max(known.deadline, deadline) }
@@ -75,7 +78,7 @@ struct BrokerHeartbeatManager: Sendable {
             heartbeatStates[broker.id] = known
         } else {
             heartbeatStates[broker.id] = BrokerHeartbeatState(
-                epoch: broker.epoch, session: session, isFenced: broker.isFenced,
+                epoch: broker.epoch, session: session, trackedSince: now, isFenced: broker.isFenced,
                 deadline: deadline, fenceOffset: offset)
         }
     }

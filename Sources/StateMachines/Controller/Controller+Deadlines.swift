@@ -23,10 +23,8 @@ extension Controller {
     /// When the driver must next call `deadlineReached`, or nil on a standby controller.
     public var nextDeadline: Instant? {
         guard let active else { return nil }
-        guard let heartbeatDeadline = active.liveness.nextDeadline else {
-            return active.timers.next
-        }
-        return min(heartbeatDeadline, active.timers.next)
+        return [active.timers.next, active.liveness.nextDeadline, active.logComparisons.nextRun]
+            .compactMap { $0 }.min()
     }
 
     /// Runs one timer task that is due. The driver must append and apply the returned records. It then calls this
@@ -40,6 +38,11 @@ extension Controller {
         extendDeadlinesAfterStall(now: now)
         if let expiredBroker = active?.liveness.firstExpiredBroker(at: now) {
             return fenceExpiredBroker(expiredBroker)
+        }
+        if let due = active?.logComparisons.nextRun, due <= now {
+            var draft = draft
+            compareLogs(in: &draft, now: now)
+            return ControllerResult(draft.records, .nothing)
         }
         if let due = active?.timers.unclean, due <= now { return electUncleanly(now: now) }
         if let due = active?.timers.balance, due <= now { return electPreferredLeaders(now: now) }

@@ -58,9 +58,13 @@ extension Controller {
             isUnclean
             ? partition.leader == nil : partition.leader != partition.preferredLeader
         guard isNeeded else { return ControllerError(.electionNotNeeded) }
-        var change = draft.change(
-            of: partition, PartitionKey(topic.id, name.partition), in: topic.name)
+        let key = PartitionKey(topic.id, name.partition)
+        var change = draft.change(of: partition, key, in: topic.name)
         change.election = isUnclean ? .unclean : .preferred
+        if isUnclean {
+            // The operator ends the wait for the other replicas.
+            change.longestLog = active?.logComparisons.longestLog(of: partition, key, in: draft)
+        }
         guard let record = change.record() else {
             return ControllerError(
                 isUnclean ? .eligibleLeadersNotAvailable : .preferredLeaderNotAvailable)

@@ -14,6 +14,10 @@ public struct BrokerHeartbeat: Sendable {
     /// The log directories that accept no new replicas (cordoned, KIP-1066), or nil if the broker's version does not
     /// report them.
     public var cordonedDirectories: [DirectoryID]?
+    /// The log ends that an earlier heartbeat response requested.
+    public var logEnds: [ReplicaLogEnd] = []
+    /// The IDs of the rejected processes that the previous heartbeat response listed for this broker.
+    public var echoedProcessIDs: [UUID] = []
 
     public init(
         broker: BrokerID, epoch: BrokerEpoch, metadataOffset: Offset, wantsFence: Bool = false,
@@ -36,6 +40,10 @@ public struct BrokerHeartbeatReply: Hashable, Sendable {
     public let isCaughtUp: Bool
     public let isFenced: Bool
     public let shouldShutDown: Bool
+    /// The leaderless partitions whose log ends the broker must report in its next heartbeat.
+    public var logEndRequests: [LogEndRequest] = []
+    /// The duplicates of all brokers, and the processes that recently tried to register with this broker's ID.
+    public var rejectedProcesses: [RejectedProcess] = []
 
     public init(isCaughtUp: Bool, isFenced: Bool, shouldShutDown: Bool) {
         self.isCaughtUp = isCaughtUp
@@ -71,9 +79,12 @@ extension Controller {
         updateDirectories(request, of: broker, in: &draft)
         let next = nextState(of: broker, request)
         transition(broker, to: next, in: &draft)
-        let reply = BrokerHeartbeatReply(
+        var reply = BrokerHeartbeatReply(
             isCaughtUp: isCaughtUp(broker, request),
             isFenced: next == .fenced || next == .stopping, shouldShutDown: next == .stopping)
+        reply.logEndRequests = exchangeLogEnds(with: request, in: &draft, now: now)
+        reply.rejectedProcesses =
+            active?.rejectedProcesses.recordHeartbeat(request, of: broker, now: now) ?? []
         return ControllerResult(draft.records, reply)
     }
 

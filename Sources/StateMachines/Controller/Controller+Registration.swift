@@ -15,11 +15,14 @@ public struct BrokerRegistrationParams: Sendable {
     public var directories: [DirectoryID]
     /// The broker's epoch before the restart if its log directories are intact, otherwise `.none`.
     public var previousEpoch: BrokerEpoch
+    /// The description of the requesting process. Nil for Apache Kafka brokers, and for a request that only amends the
+    /// sender's own registration.
+    public var process: BrokerProcess?
 
     public init(
         broker: BrokerID, clusterID: String, incarnationID: UUID, endpoints: [Endpoint],
         features: [FeatureRange], rack: Identifier?, directories: [DirectoryID],
-        previousEpoch: BrokerEpoch = .none
+        previousEpoch: BrokerEpoch = .none, process: BrokerProcess? = nil
     ) {
         self.broker = broker
         self.clusterID = clusterID
@@ -29,6 +32,7 @@ public struct BrokerRegistrationParams: Sendable {
         self.rack = rack
         self.directories = directories
         self.previousEpoch = previousEpoch
+        self.process = process
     }
 }
 
@@ -43,7 +47,7 @@ extension Controller {
         try checkCluster(request.clusterID)
         let known = image.broker(request.broker)
         let isSameProcess = known?.incarnationID == request.incarnationID
-        if let known, !isSameProcess { try checkReplaceable(known, now: now) }
+        if let known { try checkReplaceable(known, by: request, now: now) }
         try checkDirectories(request)
         try checkFeatures(request.features, of: "broker \(request.broker.rawValue)")
 
@@ -55,7 +59,7 @@ extension Controller {
             draft.handleUncleanShutdown(request.broker)
         }
         let epoch = isSameProcess ? known?.epoch : nil
-        let registration = BrokerRegistration(
+        var registration = BrokerRegistration(
             id: request.broker,
             epoch: epoch ?? BrokerEpoch((nextOffset + Int64(draft.records.count)).rawValue),
             incarnationID: request.incarnationID, endpoints: request.endpoints,
@@ -64,6 +68,9 @@ extension Controller {
             isInControlledShutdown: isSameProcess ? known?.isInControlledShutdown ?? false : false,
             directories: request.directories,
             cordonedDirectories: isSameProcess ? known?.cordonedDirectories : nil)
+        registration.hasUnverifiedLogs =
+            mayHaveStaleLogs(request, known)
+            && !draft.brokersWithEligibleLogs(among: [request.broker]).isEmpty
         draft.append(.registerBroker(registration.record))
         draft.reassignMissingDirectories(registration)
         return ControllerResult(draft.records, registration.epoch)
@@ -96,16 +103,16 @@ extension Controller {
         }
     }
 
-    private func checkReplaceable(
-        _ known: BrokerRegistration, now: Instant
-    ) throws(ControllerError) {
-        guard let active else { throw notControllerError }
-        guard !known.isInControlledShutdown else { return }
-        guard active.liveness.hasSession(known.id, epoch: known.epoch, at: now) else { return }
-        throw ControllerError(
-            .duplicateBrokerRegistration,
-            "Another process is registered as broker \(known.id.rawValue) and is alive. "
-                + "After a restart this resolves itself when the old session ends.")
+    /// Returns whether the broker's logs may lack records that the broker has acknowledged. A volume snapshot of a
+    /// running broker looks like a crash, so every unclean restart counts. A later clean restart changes nothing.
+    private func mayHaveStaleLogs(_ request: BrokerRegistrationParams, _ known: BrokerRegistration?)
+        -> Bool
+    {
+        if known?.hasUnverifiedLogs == true { return true }
+        guard let process = request.process else { return false }
+        guard process.followsCleanShutdown else { return true }
+        return known?.incarnationID != request.incarnationID
+            && request.previousEpoch != known?.epoch
     }
 
     private func checkDirectories(

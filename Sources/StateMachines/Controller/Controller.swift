@@ -46,6 +46,8 @@ public struct Controller: Sendable {
         var liveness = BrokerHeartbeatManager()
         var timers: ControllerTimers
         var balancer: BalancerSession
+        var logComparisons = LogComparisonManager()
+        var rejectedProcesses = RejectedProcessTracker()
         /// The offset of the last appended record that is not committed yet, or nil if all records are committed.
         var lastPending: Offset?
     }
@@ -121,6 +123,7 @@ extension Controller {
             // A broker fenced by an earlier controller, at any offset so far, may not have replayed its fencing yet.
             trackRegistration(registration, at: image.position.lastOffset, now: now)
         }
+        scheduleLogComparison(now: now)
         return records
     }
 
@@ -141,6 +144,7 @@ extension Controller {
         guard !decision.records.isEmpty else { return }
         image = decision.image
         for change in decision.changes { trackChange(change, at: position.lastOffset, now: now) }
+        if decision.changes.contains(where: { $0 != .nothing }) { scheduleLogComparison(now: now) }
         image.advance(to: position)
         active?.lastPending = position.lastOffset
         active?.timers.recordsWritten(at: now, settings)
@@ -181,7 +185,7 @@ extension Controller {
         let session = session(of: registration)
         let grace = registration.isMartlet ? settings.activationGrace : session
         active?.liveness.registered(
-            registration, at: offset, session: session, deadline: now + grace)
+            registration, at: offset, session: session, deadline: now + grace, now: now)
         active?.balancer.brokerChanged(registration.id, isOnline: registration.isActive, now: now)
     }
 

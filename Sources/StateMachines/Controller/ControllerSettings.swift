@@ -14,6 +14,9 @@ public struct ControllerSettings: Sendable {
     /// The session timeout of an Apache Kafka broker. This is Kafka's default, as Kafka brokers send a heartbeat every
     /// 2 s.
     public var kafkaSessionTimeout: Duration = .seconds(9)
+    /// The time for which a broker without heartbeats keeps its ID against a process at another address, provided that
+    /// its heartbeat connection is still open (decision 0139).
+    public var silentBrokerIDRetention: Duration = .seconds(30)
     /// The time that a broker has to send a heartbeat on a new connection after losing one (decision 0004).
     public var connectionGrace = connectionGrace
     /// The minimum time between a broker's last heartbeat and its fencing, if its connection was not closed cleanly.

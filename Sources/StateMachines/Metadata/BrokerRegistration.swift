@@ -51,6 +51,18 @@ public struct BrokerRegistration: Equatable, Sendable {
         features.contains { $0.name == FeatureName.martletMemory }
     }
 
+    /// Whether the broker restarted uncleanly, so that its logs must be compared with the other replicas before it
+    /// leads a partition from outside the ISR.
+    public var hasUnverifiedLogs: Bool {
+        get { features.contains { $0.name == FeatureName.martletUnverified } }
+        set {
+            features.removeAll { $0.name == FeatureName.martletUnverified }
+            guard newValue else { return }
+            features.append(FeatureRange(FeatureName.martletUnverified, 0...1))
+            features.sort { $0.name < $1.name }
+        }
+    }
+
     /// Returns the endpoint of the named listener.
     public func endpoint(of listener: String) -> Endpoint? {
         endpoints.first { $0.listener == listener }

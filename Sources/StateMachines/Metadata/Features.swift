@@ -26,6 +26,9 @@ public enum FeatureName {
     /// A feature name that identifies a Martlet broker whose static config has `log.flush.before.ack=false`. It is
     /// never finalized. Such a broker may lose acknowledged records when it is killed.
     public static let martletMemory = "martlet.memory"
+    /// A feature name that the controller adds to the registration of a broker that restarted uncleanly, for as long as
+    /// an election could rely on the logs that the broker found at startup (decision 0138). It is never finalized.
+    public static let martletUnverified = "martlet.unverified"
 
     /// Returns the minimum levels of other features that `feature` requires at `level` (KIP-1022).
     public static func dependencies(

@@ -55,7 +55,7 @@ extension BrokerRegistration {
     }
 
     /// The records that reproduce this registration. A change record follows if some directories are offline.
-    var records: [MetadataRecord] {
+    public var records: [MetadataRecord] {
         guard !offlineDirectories.isEmpty else { return [.registerBroker(record)] }
         var change = BrokerRegistrationChangeRecord()
         change.brokerID = id.rawValue

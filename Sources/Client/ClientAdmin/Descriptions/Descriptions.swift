@@ -8,6 +8,9 @@ public struct NodeDescription: Hashable, Sendable {
     public let rack: Identifier?
     /// True if the broker is fenced. A fenced broker leads no partitions and serves no clients.
     public let isFenced: Bool
+    /// The address of a second running process with this broker's ID. Only Martlet reports it, and only if the request
+    /// includes fenced brokers.
+    package var duplicateAddress: String?
 }
 
 /// The cluster as one of its servers sees it.

@@ -71,15 +71,32 @@ extension ClusterChecks {
     static func checkOfflinePartitions(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let serving = Set(snapshot.unfencedBrokers.map(\.id))
         var causes: [LeaderlessCause: [TopicPartition]] = [:]
+        var comparisons: [[BrokerID]: [TopicPartition]] = [:]
         for (topic, partition) in snapshot.partitions where partition.leader == .none {
             let able = Set(partition.inSyncReplicas).union(partition.eligibleLeaders ?? [])
             let candidates = able.isEmpty ? partition.lastKnownEligibleLeaders ?? [] : Array(able)
             let awaited = candidates.filter { !serving.contains($0) }.sorted()
+            let absent = partition.replicas.filter { !serving.contains($0) }.sorted()
+            let hasRunningCandidate = candidates.contains {
+                serving.contains($0) && !partition.offlineReplicas.contains($0)
+            }
+            if hasRunningCandidate, !absent.isEmpty {
+                comparisons[absent, default: []].append(topicPartition(topic, partition))
+                continue
+            }
             let cause = LeaderlessCause(
                 awaited: awaited, hasOtherReplica: partition.replicas.count > max(1, awaited.count))
             causes[cause, default: []].append(topicPartition(topic, partition))
         }
-        return causes.sorted { $0.key.precedes($1.key) }.map { cause, partitions in
+        let waiting = comparisons.sorted { $0.key.lexicographicallyPrecedes($1.key) }
+            .map { logComparisonFinding($0.value, awaiting: $0.key) }
+        return waiting + offlineFindings(causes)
+    }
+
+    private static func offlineFindings(_ causes: [LeaderlessCause: [TopicPartition]])
+        -> [HealthFinding]
+    {
+        causes.sorted { $0.key.precedes($1.key) }.map { cause, partitions in
             let start = "\(subject(partitions, "has", "have")) no leader"
             guard !cause.awaited.isEmpty else {
                 return HealthFinding(
@@ -91,6 +108,20 @@ extension ClusterChecks {
                 evidence: "\(names(partitions)) wait for broker \(list(cause.awaited))",
                 remedy: cause.remedy)
         }
+    }
+
+    /// Reports partitions whose eligible replica is running, but is not elected before the controller has compared its
+    /// log with the logs of the `absent` brokers (decision 0138).
+    private static func logComparisonFinding(
+        _ partitions: [TopicPartition], awaiting absent: [BrokerID]
+    ) -> HealthFinding {
+        HealthFinding(
+            .error, "leaderless",
+            "\(subject(partitions, "has", "have")) no leader: the running replica restarted "
+                + "uncleanly and may lack records.",
+            evidence: "\(names(partitions)) wait for broker \(list(absent))",
+            remedy: "start broker \(list(absent)); otherwise the controller elects the longest "
+                + "available log after election.log.comparison.timeout.ms")
     }
 
     // MARK: Under-replicated

@@ -8,7 +8,7 @@ package enum ClusterChecks {
     package static func findings(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let checks = [
             quorumLoss, checkListeners, checkIsolatedBrokers, checkLogDirectories, checkQuorum,
-            unknownTopics, checkOfflinePartitions,
+            checkDuplicateIDs, unknownTopics, checkOfflinePartitions,
             checkUnderReplicatedPartitions, checkReplicationSettings, checkClockSkew,
         ]
         return checks.flatMap { $0(snapshot) }

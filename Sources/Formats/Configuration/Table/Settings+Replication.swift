@@ -84,6 +84,12 @@ extension Settings {
                 "unclean.leader.election.enable", false, update: .clusterWide,
                 "Whether a replica outside the ISR may be elected leader as a last resort. This "
                     + "can lose data."),
+            .int(
+                "election.log.comparison.timeout.ms", 30_000, valid: .atLeast(0),
+                update: .clusterWide,
+                "How long the controller waits for a partition's other replicas before it elects a "
+                    + "replica whose broker restarted uncleanly. That broker may have returned from "
+                    + "an old volume snapshot."),
             .long(
                 "unclean.leader.election.interval.ms", 300_000, valid: .atLeast(1),
                 isInternal: true,

@@ -150,6 +150,9 @@ public final class PartitionLog {
     /// The latest leader epoch and its start offset, or nil if there has been none.
     public var latestEpochEntry: LeaderEpochCache.Entry? { epochs.latest }
 
+    /// The log's leader epochs and their start offsets, in ascending order.
+    public var epochEntries: [LeaderEpochCache.Entry] { epochs.entries }
+
     /// The leader epoch of the log's last record, which a follower sends as `LastFetchedEpoch`.
     public var lastFetchedEpoch: LeaderEpoch? { latestEpoch }
 

@@ -29,6 +29,7 @@ package final class ControllerDriver {
     package let timeSliceScheduler: TimeSliceScheduler
     private let log: Log
     private let metrics: ControllerMetrics
+    private var logComparisons: LogComparisonReporter
     private let bootstrap: [MetadataRecord]
     /// The metadata log. Must be set before the first event.
     package weak var records: (any MetadataLogWriter)?
@@ -57,6 +58,7 @@ package final class ControllerDriver {
         timeSliceScheduler = TimeSliceScheduler(on: loop)
         log = logging.log("controller")
         self.metrics = ControllerMetrics(metrics, loop: loop)
+        logComparisons = LogComparisonReporter(metrics, log: logging.log("controller"))
         controller = Controller(settings, seed: seed)
     }
 
@@ -138,6 +140,7 @@ extension ControllerDriver {
         log.info("controllerResigned", ["term": term?.rawValue ?? -1, "cause": cause])
         controller.resign()
         term = nil
+        logComparisons.report(LogComparisonProgress())
         metrics.activityChanged(controller)
         if let deadlineTimer { loop.cancelTimer(deadlineTimer.id) }
         deadlineTimer = nil
@@ -217,6 +220,7 @@ extension ControllerDriver {
             try MetadataWriteLimit.check(result.records, in: controller.image.recordVersions)
             try append(result.records)
             metrics.recordAppend(result.records, controller)
+            reportLogComparisons()
             scheduleDeadline()
             let response = result.response
             complete(after: commitTimeout) { error in
@@ -390,8 +394,13 @@ extension ControllerDriver {
             }
             metrics.recordAppend(result.records, controller)
             report(result.response)
+            reportLogComparisons()
         }
         scheduleDeadline()
+    }
+
+    private func reportLogComparisons() {
+        if let progress = controller.takeLogComparisonProgress() { logComparisons.report(progress) }
     }
 
     private func report(_ event: Controller.TimerTaskOutcome) {

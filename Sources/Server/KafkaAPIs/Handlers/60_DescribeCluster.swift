@@ -1,9 +1,11 @@
 internal import Bytes
+internal import InternalRecords
 internal import Metadata
 internal import Model
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
+internal import Synchronization
 internal import WireMessages
 
 /// The handler for DescribeCluster (v0 to v2), which returns the cluster ID and the brokers (KIP-700).
@@ -47,11 +49,16 @@ enum DescribeClusterHandler {
         }
         if request.endpointType == brokersType {
             response.controllerID = shard.context.advertisedController(on: name).rawValue
+            let duplicates = shard.context.node.duplicateBrokerAddresses.withLock { $0 }
             for broker in shard.context.image.allBrokers
             where !broker.isFenced || request.includeFencedBrokers {
                 guard let endpoint = broker.endpoint(of: name) else { continue }
-                response.brokers.append(
-                    node(broker.id, endpoint, rack: broker.rack, isFenced: broker.isFenced))
+                var entry = node(broker.id, endpoint, rack: broker.rack, isFenced: broker.isFenced)
+                // Only administrative clients request fenced brokers, so other clients never receive the field.
+                if request.includeFencedBrokers, let address = duplicates[broker.id] {
+                    entry.unknownTaggedFields = [DuplicateBrokerField.field(address: address)]
+                }
+                response.brokers.append(entry)
             }
         } else {
             response.controllerID = (shard.controllerID ?? .none).rawValue

@@ -1,3 +1,4 @@
+internal import ClusterMembership
 internal import Controller
 internal import KRaftServer
 internal import Metadata
@@ -22,10 +23,19 @@ enum BrokerRegistrationHandler {
             return
         }
         let nextOffset = driver.nextOffset
-        driver.execute { controller, now throws(ControllerError) in
-            try controller.registerBroker(registration, nextOffset: nextOffset, now: now)
+        var isDuplicate = false
+        driver.execute { controller, now throws(ControllerError) -> ControllerResult<BrokerEpoch> in
+            do throws(ControllerError) {
+                return try controller.registerBroker(registration, nextOffset: nextOffset, now: now)
+            } catch {
+                if error.code == .duplicateBrokerRegistration {
+                    isDuplicate = controller.recordRejection(of: registration, now: now)
+                }
+                throw error
+            }
         } completion: { outcome in
             var response = BrokerRegistrationResponse()
+            if isDuplicate { response.unknownTaggedFields = [MembershipFields.duplicateVerdict] }
             switch outcome {
             case .success(let epoch): response.brokerEpoch = epoch.rawValue
             case .failure(let error): response.errorCode = error.code
@@ -46,10 +56,12 @@ enum BrokerRegistrationHandler {
         }
         guard endpoints.count == request.listeners.count else { return nil }
         guard features.count == request.features.count else { return nil }
+        let sender = MembershipFields.process(in: request.unknownTaggedFields)
         return BrokerRegistrationParams(
             broker: BrokerID(request.brokerID), clusterID: request.clusterID,
             incarnationID: request.incarnationID, endpoints: endpoints, features: features,
             rack: request.rack, directories: request.logDirs.map { DirectoryID($0) },
-            previousEpoch: BrokerEpoch(request.previousBrokerEpoch))
+            previousEpoch: sender?.previousEpoch ?? BrokerEpoch(request.previousBrokerEpoch),
+            process: sender?.process)
     }
 }

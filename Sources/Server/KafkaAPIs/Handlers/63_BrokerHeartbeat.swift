@@ -1,3 +1,4 @@
+internal import ClusterMembership
 internal import Controller
 internal import KRaftServer
 internal import Model
@@ -13,12 +14,15 @@ enum BrokerHeartbeatHandler {
         _ request: BrokerHeartbeatRequest, version: Int16, _ driver: ControllerDriver,
         completion: @escaping (BrokerHeartbeatResponse) -> Void
     ) {
-        let heartbeat = BrokerHeartbeat(
+        var heartbeat = BrokerHeartbeat(
             broker: BrokerID(request.brokerID), epoch: BrokerEpoch(request.brokerEpoch),
             metadataOffset: Offset(request.currentMetadataOffset), wantsFence: request.wantFence,
             wantsShutdown: request.wantShutDown,
             offlineDirectories: request.offlineLogDirs.map { DirectoryID($0) },
             cordonedDirectories: request.cordonedLogDirs.map { $0.map { DirectoryID($0) } })
+        heartbeat.logEnds = MembershipFields.logEnds(in: request.unknownTaggedFields)
+        heartbeat.echoedProcessIDs = MembershipFields.echoedProcessIDs(
+            in: request.unknownTaggedFields)
         driver.heartbeat(heartbeat) { outcome in
             var response = BrokerHeartbeatResponse()
             switch outcome {
@@ -26,6 +30,7 @@ enum BrokerHeartbeatHandler {
                 response.isCaughtUp = reply.isCaughtUp
                 response.isFenced = reply.isFenced
                 response.shouldShutDown = reply.shouldShutDown
+                response.unknownTaggedFields += MembershipFields.fields(reply)
             case .failure(let error): response.errorCode = error.code
             }
             completion(response)

@@ -8,6 +8,10 @@ package struct PreviousBrokerRun: Hashable, Sendable {
     /// The incarnation ID of a process that exited before it stored the result of its registration, if any.
     package private(set) var pendingIncarnationID: UUID?
 
+    /// True if every log directory shows that the previous process shut down cleanly. A volume snapshot of a running
+    /// broker does not.
+    package var isCleanShutdown = false
+
     /// Creates the value for a broker that has no known previous registration.
     init() {}
 

@@ -31,6 +31,8 @@ package final class StartupLogLoader: Sendable {
         var errorMessage: String?
         /// True if synced data is missing from a log.
         var hasLostData = false
+        /// The directories that have a clean shutdown marker and no registration file of a running broker.
+        var cleanDirectories: Set<DirectoryID> = []
     }
 
     private let node: Node
@@ -108,6 +110,9 @@ package final class StartupLogLoader: Sendable {
             return
         }
         let file = RegistrationFile(in: open.handle.path, on: node.world.fileSystem)
+        // A controlled shutdown deletes the registration file. If both files exist, a copy of a running broker's
+        // directory may have been restored over this directory.
+        if file.read() == nil { state.withLock { _ = $0.cleanDirectories.insert(open.handle.id) } }
         do throws(FileError) {
             try file.replace(
                 with: StoredRegistration(mark.brokerEpoch), directories.map(\.handle))
@@ -379,6 +384,9 @@ package final class StartupLogLoader: Sendable {
                 ?? RegistrationFile(in: open.handle.path, on: node.world.fileSystem).read()
         }
         outcome.previousRun = PreviousBrokerRun(registrations)
+        outcome.previousRun.isCleanShutdown = directories.allSatisfy {
+            $0.handle.isOffline || done.cleanDirectories.contains($0.handle.id)
+        }
         if done.hasLostData { outcome.previousRun.markDataLost() }
         for open in directories where !open.handle.isOffline {
             let (deleted, handle) = (done.contents[open.handle.id]?.deleted ?? [], open.handle)

@@ -33,6 +33,8 @@ public final class Node: Sendable {
     public let descriptorLimit: Int
     /// The ports that the listeners have bound, by listener name.
     public let boundPorts = Mutex<[String: UInt16]>([:])
+    /// The address of a second running process for each broker ID that has one, as last reported by the controller.
+    public let duplicateBrokerAddresses = Mutex<[BrokerID: String]>([:])
     /// The memory budget for received client requests.
     public let requestBudget: RequestBudget
     /// The memory budget for requests that are still being received. It has the same size as `requestBudget`.

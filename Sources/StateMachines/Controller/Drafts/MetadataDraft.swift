@@ -83,6 +83,9 @@ struct MetadataDraft {
         var change = PartitionChangeBuilder(
             of: partition, key: key, rules: rules(for: topic), acceptable: acceptable,
             replacementDirectories: replacementDirectories(in: partition))
+        change.unverified = acceptable.filter {
+            partition.reliesOnStoredLog(of: $0) && image.broker($0)?.hasUnverifiedLogs == true
+        }
         if allowsUncleanElection(in: topic) { change.election = .unclean }
         return change
     }

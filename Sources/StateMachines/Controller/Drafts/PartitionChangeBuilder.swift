@@ -41,6 +41,11 @@ struct PartitionChangeBuilder {
     var isr: [BrokerID]
     /// The replicas that shut down uncleanly and may have lost acknowledged records.
     var uncleanlyStopped: [BrokerID] = []
+    /// The acceptable replicas that restarted uncleanly and have not been in sync with a leader since. They are elected
+    /// only as `longestLog` (decision 0138).
+    var unverified: [BrokerID] = []
+    /// The replica that won the comparison of the logs. If set, this replica is elected.
+    var longestLog: BrokerID?
     var recoveryState: LeaderRecoveryState
     var directories: [DirectoryID]
     private var replicas: [BrokerID]
@@ -140,8 +145,10 @@ extension PartitionChangeBuilder {
 
     /// Elects and returns the leader. A leader elected from outside the ISR becomes its only member.
     private mutating func elect() -> BrokerID? {
-        if let leader = electInSync() {
-            if isr.isEmpty {
+        // The longest log contains the log of an eligible replica, so its election is clean if there is such a replica.
+        let isAnyEligible = !isr.isEmpty || !eligible.isEmpty
+        if let leader = (isAnyEligible ? longestLog : nil) ?? electInSync() {
+            if !isr.contains(leader) {
                 isr = [leader]
                 // If `min.insync.replicas` is now 1, the leader commits alone and the others lose their eligibility.
                 let areOthersComplete = rules.hasEligibleLeaderReplicas && isUnderMinISR
@@ -149,7 +156,7 @@ extension PartitionChangeBuilder {
             }
             return leader
         }
-        guard let leader = lastKnownLeader ?? uncleanLeader else { return nil }
+        guard let leader = longestLog ?? lastKnownLeader ?? uncleanLeader else { return nil }
         isr = [leader]
         eligible = []
         lastKnown = []
@@ -167,16 +174,22 @@ extension PartitionChangeBuilder {
     private func mayLead(_ broker: BrokerID) -> Bool {
         let hasCompleteLog = isr.isEmpty ? eligible.contains(broker) : isr.contains(broker)
         return hasCompleteLog && replicas.contains(broker) && acceptable.contains(broker)
+            && !unverified.contains(broker)
     }
 
     private var lastKnownLeader: BrokerID? {
         guard isr.isEmpty, eligible.isEmpty else { return nil }
         guard lastKnown.count == 1, let leader = lastKnown.first else { return nil }
+        guard !unverified.contains(leader) else { return nil }
         return replicas.contains(leader) && acceptable.contains(leader) ? leader : nil
     }
 
     private var uncleanLeader: BrokerID? {
         guard election == .unclean else { return nil }
+        // If an unverified candidate is available, the comparison of the logs elects the leader.
+        let candidates = PartitionImage.electionCandidates(
+            isr: isr, eligible: eligible, lastKnown: lastKnown)
+        guard !candidates.contains(where: unverified.contains) else { return nil }
         return replicas.first(where: acceptable.contains)
     }
 }

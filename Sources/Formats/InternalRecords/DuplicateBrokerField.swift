@@ -1,0 +1,18 @@
+internal import Bytes
+public import Wire
+
+/// The tagged field of a broker's entry in a DescribeCluster response that reports a second running process with that
+/// broker's ID (decision 0139). The field holds the address that the second process advertises.
+public enum DuplicateBrokerField {
+    private static let tag: UInt32 = 0x4d0f
+
+    /// Returns the field that reports a duplicate process at `address`.
+    public static func field(address: String) -> RawTaggedField {
+        RawTaggedField(tag: tag, data: SharedBytes(utf8: address))
+    }
+
+    /// Returns the address of the duplicate process, or nil if `fields` report no duplicate.
+    public static func address(in fields: [RawTaggedField]) -> String? {
+        fields.first { $0.tag == tag }?.data.utf8
+    }
+}

@@ -1,0 +1,28 @@
+internal import Configuration
+internal import KRaftServer
+internal import Model
+internal import Raft
+internal import ServerCore
+
+extension ControlPlane {
+    /// Withdraws a combined node from the quorum once its broker is known to duplicate the ID of a running node
+    /// (decision 0139). Two processes that act as the same voter would break Raft's majorities.
+    ///
+    /// The node then no longer learns of new quorum leaders. It sends its registration attempts to other controllers
+    /// until it reaches the active controller, so that the conflict stays visible.
+    func isolateDuplicateController(hasReachedController: Bool) {
+        guard controller != nil else { return }
+        snapshots.stop()
+        quorum.stop()
+        let voters = quorum.raft.log.voters.voters
+        let ids = voters.voters.map(\.key.id)
+        guard !hasReachedController, !ids.isEmpty else { return }
+        let current = ids.firstIndex { $0 == lifecycle?.controllerID } ?? -1
+        let next = ids[(current + 1) % ids.count]
+        let listeners = node.configuration.controllerListenerNames
+        let endpoint = voters.address(of: next, listeners: listeners).map {
+            Endpoint(listener: listeners.first ?? "", host: $0.host, port: $0.port)
+        }
+        lifecycle?.controllerChanged(to: next, endpoint)
+    }
+}

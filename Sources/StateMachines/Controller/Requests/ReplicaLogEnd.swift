@@ -1,0 +1,72 @@
+public import Model
+
+/// The controller's request for the end of a broker's log of a leaderless partition.
+public struct LogEndRequest: Hashable, Sendable {
+    /// The maximum number of requests in a heartbeat response, and of reports in a heartbeat.
+    public static let countMax = 5_000
+
+    public let key: PartitionKey
+    /// The leader epoch in which the partition has no leader. A replica's log does not change during that epoch.
+    public let leaderEpoch: LeaderEpoch
+
+    public init(key: PartitionKey, leaderEpoch: LeaderEpoch) {
+        self.key = key
+        self.leaderEpoch = leaderEpoch
+    }
+}
+
+/// The end of one replica's log, which its broker reports so that the controller can elect the longest log.
+public struct ReplicaLogEnd: Hashable, Sendable {
+    /// The maximum number of entries in `epochEnds`.
+    public static let epochsMax = 8
+
+    /// The request to which this report responds.
+    public let request: LogEndRequest
+    public let endOffset: Offset
+    /// The highest high watermark that the replica knows. After a crash, this is the last checkpointed value.
+    public let highWatermark: Offset
+    /// The latest leader epochs that have records in the log, each with its end offset, in ascending order.
+    public let epochEnds: [OffsetAndEpoch]
+
+    public init(
+        request: LogEndRequest, endOffset: Offset, highWatermark: Offset,
+        epochEnds: [OffsetAndEpoch]
+    ) {
+        self.request = request
+        self.endOffset = endOffset
+        self.highWatermark = highWatermark
+        self.epochEnds = epochEnds
+    }
+
+    /// Compares two logs by the leader epoch of their last records, and then by their end offsets. A log that retention
+    /// has emptied has no last record, so only the end offsets are compared in that case.
+    func isLonger(than other: ReplicaLogEnd) -> Bool {
+        if let own = epochEnds.last?.epoch, let others = other.epochEnds.last?.epoch, own != others
+        {
+            return own > others
+        }
+        return endOffset > other.endOffset
+    }
+
+    /// Returns whether this log is a safe and better choice than `other`, even if this replica is not eligible.
+    ///
+    /// A longer log is not enough, because a later leader epoch may consist of uncommitted records that conflict with
+    /// committed records (Raft, figure 8). This log must contain all of `other`, or have committed records that `other`
+    /// lacks.
+    func supersedes(_ other: ReplicaLogEnd) -> Bool {
+        guard isLonger(than: other) else { return false }
+        let common = commonEnd(with: other)
+        let containsOther = other.endOffset == .zero || common == other.endOffset
+        return containsOther || highWatermark > common ?? other.endOffset
+    }
+
+    /// Returns the offset up to which both logs are identical, or nil if the reports share no leader epoch (KIP-279).
+    private func commonEnd(with other: ReplicaLogEnd) -> Offset? {
+        for own in epochEnds.reversed() {
+            if let match = other.epochEnds.first(where: { $0.epoch == own.epoch }) {
+                return min(own.offset, match.offset)
+            }
+        }
+        return nil
+    }
+}
