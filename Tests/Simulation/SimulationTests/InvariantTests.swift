@@ -67,6 +67,19 @@ struct PartitionInvariantTests {
         #expect(fixture.violated.contains(.leaderIsComplete))
     }
 
+    @Test(arguments: [Int64(1), 0])
+    func `the checker reports a replica outside the ISR only if it truncates committed records`(
+        end: Int64
+    ) throws {
+        for node in 1...2 { try fixture.write(node, 0) }
+        fixture.observeReplica(1, end: 1, highWatermark: 1)
+        fixture.commit(isr: [1], partitionEpoch: 1, at: 2)
+        try fixture.write(2, 1)
+        fixture.observeReplica(2, leads: false, end: 2, highWatermark: 0)
+        fixture.observeReplica(2, leads: false, end: end, highWatermark: 0)
+        #expect(fixture.violated == (end == 0 ? [.intactCopiesSurvive] : []))
+    }
+
     @Test func `the checker reports an ELR member that lacks committed records`() throws {
         for node in 1...2 { try fixture.write(node, 0) }
         fixture.observeReplica(1, end: 1, highWatermark: 1)

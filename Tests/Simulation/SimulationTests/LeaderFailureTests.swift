@@ -77,7 +77,8 @@ struct LeaderFailureTests {
         eligible.kill()
         eligible.start()
         third.start()
-        #expect(fixture.acknowledgesMore(within: .seconds(15)))
+        // The last leader stays down, so the election waits for `election.log.comparison.timeout.ms`.
+        #expect(fixture.acknowledgesMore(within: .seconds(45)))
         #expect(fixture.state(of: fixture.topicPartition)?.leader == eligible.id)
         fixture.finish()
     }

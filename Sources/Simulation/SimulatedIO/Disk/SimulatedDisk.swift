@@ -169,6 +169,22 @@ public final class SimulatedDisk: @unchecked Sendable {
         return former
     }
 
+    /// Returns a crash-consistent copy of the disk, like a volume snapshot. The copy has all durable data, and some of
+    /// the data that was written but not synced.
+    public func snapshot() -> SimulatedDisk {
+        let copy = SimulatedDisk(time: time, seed: 0)
+        copy.root = afterPowerLoss(of: root)
+        copy.nextNumber = nextNumber
+        return copy
+    }
+
+    /// Replaces the disk's content with a copy of `snapshot`. No process may be running on the host.
+    public func restore(_ snapshot: SimulatedDisk) {
+        wipe()
+        root = afterPowerLoss(of: snapshot.root)
+        nextNumber = max(nextNumber, snapshot.nextNumber)
+    }
+
     private func treeAfterPowerLoss() -> DiskDirectory {
         let mode = random.nextInt(3)
         let prefix = nameChanges.isEmpty ? 0 : random.nextInt(nameChanges.count + 1)

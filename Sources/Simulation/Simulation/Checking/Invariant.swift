@@ -38,6 +38,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case partitionStatesAreValid
     /// No fenced broker is in an ISR.
     case fencedAreNotInSync
+    /// A process that was started with the ID of a running broker never becomes the registered broker.
+    case brokersKeepTheirIDs
     /// The controller never generates a metadata record that its own validation rejects. That validation protects the
     /// cluster, but it would hide the bug from all other invariants.
     case decisionsAreSound
@@ -72,6 +74,10 @@ public enum Invariant: String, CaseIterable, Sendable {
     case recoveryPointsHold
     /// Every member of the ISR or ELR has all committed records.
     case candidatesAreComplete
+    /// While one intact copy of an acknowledged record exists, the cluster never deletes it unless retention,
+    /// compaction or a user asked for that. This rule covers truncation, and `logStartRespectsRetention` covers the
+    /// deletion of segments.
+    case intactCopiesSurvive
 
     /// A corrupt batch is repaired from other replicas within a bounded time.
     case damageIsRepaired

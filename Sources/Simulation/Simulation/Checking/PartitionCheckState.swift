@@ -48,6 +48,8 @@ final class PartitionCheckState {
     /// For each node that lost durable data, the partition epoch at which the controller removed it from the ISR and
     /// ELR.
     var removedAtEpoch: [BrokerID: PartitionEpoch] = [:]
+    /// For each node, the end offset of the records that were committed while the node was in the ISR.
+    var replicatedEnds: [BrokerID: Offset] = [:]
     /// The log directory in which each node's replica was last observed.
     var lastDirectories: [BrokerID: String] = [:]
     /// Nodes that were removed from the replica set at some point. Their earlier logs are irrelevant.

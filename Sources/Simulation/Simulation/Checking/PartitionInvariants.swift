@@ -7,7 +7,7 @@ final class PartitionInvariants {
     let violations: ViolationLog
     let disks: NodeDiskRegistry
     private(set) var partitionStates: [PartitionKey: PartitionCheckState] = [:]
-    private var exempted: Set<BrokerID> = []
+    private(set) var exempted: Set<BrokerID> = []
     /// The `retention.bytes` of each topic. Topics without an entry must retain everything.
     var retentionBytes: [Identifier: Int] = [:]
     /// The highest offset below which a client requested record deletion, by partition.
@@ -124,6 +124,7 @@ final class PartitionInvariants {
             disks.recordLocation(status.partition, on: incarnation.node, in: observation.directory)
         }
         if let before, observation.logEndOffset < before.logEndOffset {
+            checkTruncation(from: before, to: observation, on: incarnation.node, track)
             onTruncation(incarnation.node)
         }
         checkCheckpoints(status, incarnation, track, before)
@@ -222,6 +223,7 @@ final class PartitionInvariants {
             records: status.isCompacted ? log.records(in: range) : nil)
         guard !track.isVolatile else { return }
         for member in status.inSyncReplicas {
+            track.replicatedEnds[member] = status.highWatermark
             guard let difference = missing(range, on: member, status.partitionEpoch, track) else {
                 continue
             }

@@ -14,6 +14,10 @@ public struct ClusterSpec: Sendable {
     public struct Member: Sendable {
         public let id: BrokerID
         public let role: Role
+        /// A number that is unique among the duplicates, if this is a second node with the ID of another member.
+        var duplicateNumber: Int?
+
+        var host: String { duplicateNumber.map { "10.0.2.\($0)" } ?? NodeLayout.host(of: id) }
     }
 
     public var members: [Member]
@@ -74,7 +78,7 @@ public struct ClusterSpec: Sendable {
     // MARK: Settings of a node
 
     func lines(for member: Member) -> [String] {
-        let host = NodeLayout.host(of: member.id)
+        let host = member.host
         var listeners: [String] = []
         if member.role.isBroker {
             listeners.append("PLAINTEXT://\(host):\(NodeLayout.brokerPort)")

@@ -13,6 +13,8 @@ public final class SimulatedCluster {
     public let timeline: Timeline
     public let checker: InvariantChecker
     public let nodes: [SimulatedNode]
+    /// The nodes that `addDuplicate` created. They are not members of the cluster.
+    private(set) var duplicates: [SimulatedNode] = []
     private var random: PRNG
     private var clientCount = 0
 
@@ -60,7 +62,7 @@ public final class SimulatedCluster {
             let properties = try Properties(
                 parsing: plan.lines(for: member).joined(separator: "\n"))
             return try NodeConfiguration.parse(
-                properties, hostName: NodeLayout.host(of: member.id))
+                properties, hostName: member.host)
         } catch {
             preconditionFailure("invalid settings for a simulated node: \(error)")
         }
@@ -70,7 +72,7 @@ public final class SimulatedCluster {
     public func end() {
         time.end()
         network.end()
-        for node in nodes { node.end() }
+        for node in nodes + duplicates { node.end() }
     }
 
     public func start() { for node in nodes { node.start() } }
@@ -82,6 +84,25 @@ public final class SimulatedCluster {
     /// Advances time until all nodes serve clients. Returns false if that does not happen within `limit`.
     public func waitUntilAllServing(within limit: Duration) -> Bool {
         time.advance(atMost: limit) { nodes.allSatisfy { $0.isServing } }
+    }
+
+    /// Creates a second broker with the ID of `original` on another host. The new broker is not started.
+    ///
+    /// - Parameter isClone: If true, the disk is a snapshot of the original's disk. Otherwise it is newly formatted.
+    public func addDuplicate(of original: SimulatedNode, isClone: Bool) -> SimulatedNode {
+        let member = ClusterSpec.Member(
+            id: original.id, role: .broker, duplicateNumber: duplicates.count + 1)
+        let duplicate = SimulatedNode(
+            member, of: plan, configuration: Self.configuration(of: member, in: plan),
+            network: network, seed: random.next(), checker: checker, timeline: timeline)
+        timeline.add("host \(member.host) is a duplicate of node \(original.id.rawValue)")
+        if isClone {
+            duplicate.restoreDisk(from: original.disk.snapshot())
+        } else {
+            duplicate.format(clusterID: Self.clusterID, voters: [])
+        }
+        duplicates.append(duplicate)
+        return duplicate
     }
 
     // MARK: Links

@@ -18,6 +18,10 @@ public final class SimulatedNode: @unchecked Sendable {
     public let id: BrokerID
     public let role: ClusterSpec.Role
     public let disk: SimulatedDisk
+    public let host: String
+    /// True for a second node with the ID of another node. The checker tracks nodes by ID, so it does not observe a
+    /// duplicate.
+    private let isDuplicate: Bool
     /// The host's wall clock.
     public let clock = WallClock()
     /// The id of the metadata log directory. It changes when the disk is replaced.
@@ -45,6 +49,8 @@ public final class SimulatedNode: @unchecked Sendable {
         _ member: ClusterSpec.Member, of plan: ClusterSpec, configuration: NodeConfiguration,
         network: SimulatedNetwork, seed: UInt64, checker: InvariantChecker, timeline: Timeline
     ) {
+        host = member.host
+        isDuplicate = member.duplicateNumber != nil
         directories = plan.directories
         hasListenerLoop = plan.hasControllerListenerLoop && member.role.isController
         id = member.id
@@ -58,10 +64,9 @@ public final class SimulatedNode: @unchecked Sendable {
         disk = SimulatedDisk(time: network.time, seed: random.next())
         directoryID = DirectoryID(UUID.random { random.next() })
         entropy = random
-        checker.register(id, disk, directoryID, directories)
+        if !isDuplicate { checker.register(id, disk, directoryID, directories) }
     }
 
-    public var host: String { NodeLayout.host(of: id) }
     public var isRunning: Bool { process?.isAlive == true }
     public var isPaused: Bool { process?.isPaused == true }
     /// True if the node considers itself the quorum leader. Fault injection uses this to choose its targets.
@@ -135,6 +140,14 @@ public final class SimulatedNode: @unchecked Sendable {
         format(clusterID: SimulatedCluster.clusterID, voters: [])
     }
 
+    /// Returns the disk to the state of `snapshot`, as an operator does who restores a volume snapshot.
+    public func restoreDisk(from snapshot: SimulatedDisk) {
+        losePower()
+        disk.restore(snapshot)
+        timeline.add("node \(id.rawValue) has a disk that was restored from a snapshot")
+        if !isDuplicate { checker.exempt(id) }
+    }
+
     // MARK: Process lifecycle
 
     /// Starts the process. The node serves clients later, once it has joined the cluster.
@@ -164,7 +177,7 @@ public final class SimulatedNode: @unchecked Sendable {
                 serving: { [weak self] in self?.isServing = true },
                 failed: { [weak self] cause in self?.failed(process, cause) })
             servers.append((server, loops))
-            watch(server, dataLoops, metadataLoop)
+            if !isDuplicate { watch(server, dataLoops, metadataLoop) }
         } catch {
             failed(process, error.description)
         }
@@ -189,7 +202,7 @@ public final class SimulatedNode: @unchecked Sendable {
     }
 
     private func logging() -> Logging {
-        let name = "node \(id.rawValue)"
+        let name = "node \(id.rawValue)" + (isDuplicate ? " (duplicate)" : "")
         return Logging(
             level: timeline.isRecording ? .info : .off,
             clock: { [time, clock] in clock.time(at: time) }
@@ -257,7 +270,7 @@ public final class SimulatedNode: @unchecked Sendable {
     private func failed(_ process: SimulatedProcess, _ cause: String) {
         guard process.isAlive else { return }
         timeline.add("node \(id.rawValue) fails: \(cause)")
-        if !disk.hasFailed {
+        if !disk.hasFailed, !isDuplicate {
             checker.report(.healthyNodesKeepRunning, "node \(id.rawValue) exited: \(cause)")
         }
         failure = cause
@@ -278,6 +291,17 @@ public final class SimulatedNode: @unchecked Sendable {
         timeline.add("node \(id.rawValue) is killed")
         process.end()
         ended()
+    }
+
+    /// Begins a controlled shutdown, as SIGTERM does. The process ends when the shutdown is complete.
+    public func shutDown() {
+        guard let process else { return }
+        timeline.add("node \(id.rawValue) begins a controlled shutdown")
+        run { [self] server in
+            server.stop { [self] in
+                time.schedule(after: .microseconds(10)) { [self] in if process.isAlive { kill() } }
+            }
+        }
     }
 
     /// Cuts the host's power. Peers are not notified, and unsynced data is lost wholly or partly.

@@ -36,6 +36,7 @@ public struct SimulationConfig: Equatable, Sendable {
         case .groups: ConsumerGroupScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .transactions: TransactionScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .shares: ShareGroupScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .restores: RestoredDiskScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .slow: SlowClusterScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .balancer: BalancerScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .streams: ConsumerGroupScenario(seed: seed, .streams, recordsTimeline: recordsTimeline)

@@ -20,6 +20,7 @@ extension FaultInjectionScenario: SimulationRun {}
 extension ConsumerGroupScenario: SimulationRun {}
 extension TransactionScenario: SimulationRun {}
 extension ShareGroupScenario: SimulationRun {}
+extension RestoredDiskScenario: SimulationRun {}
 extension SlowClusterScenario: SimulationRun {}
 extension BalancerScenario: SimulationRun {}
 
@@ -31,6 +32,8 @@ public enum SimulationKind: String, Sendable {
     case shares = "--shares"
     /// The streams group simulation. It runs only when requested explicitly, and no seed selects it by default.
     case streams = "--streams"
+    /// The simulation of restored disks, cloned disks and duplicate broker IDs. It runs only when requested explicitly.
+    case restores = "--restores"
     /// The slow cluster simulation, in which all disks or all network links are slow. It runs only when requested
     /// explicitly.
     case slow = "--slow"

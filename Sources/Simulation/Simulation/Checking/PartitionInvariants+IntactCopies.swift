@@ -1,0 +1,25 @@
+internal import Model
+
+extension PartitionInvariants {
+    /// Checks that a truncation removes no committed record of which the replica had an intact copy. Unlike
+    /// `candidatesAreComplete`, this check also applies to replicas outside the ISR and ELR.
+    func checkTruncation(
+        from before: PartitionCheckState.ReplicaObservation,
+        to after: PartitionCheckState.ReplicaObservation, on node: BrokerID,
+        _ track: PartitionCheckState
+    ) {
+        // A replica that was reassigned away, or recreated in another directory, starts again with an empty log.
+        guard !track.isVolatile, !track.corruptReplicas.contains(node),
+            !track.removedReplicas.contains(node), before.directory == after.directory
+        else { return }
+        // If the node's disk was replaced or restored, only its own high watermark shows which records it has.
+        let replicated = exempted.contains(node) ? .zero : track.replicatedEnds[node] ?? .zero
+        let intactEnd = min(max(replicated, before.highWatermark), before.logEndOffset)
+        let start = max(after.logEndOffset, track.committed.start)
+        guard start < intactEnd else { return }
+        violations.report(
+            .intactCopiesSurvive,
+            "\(track.name): node \(node.rawValue) truncated its intact copy of the committed records "
+                + "from \(start.rawValue) to \(intactEnd.rawValue)")
+    }
+}
