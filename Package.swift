@@ -539,7 +539,7 @@ let tools: [Target] = [
         uses: [
             "Bytes", "Model", "Ports", "TextFormats", "Wire", "InternalRecords", "Compression",
             "Records", "Cryptography", "Configuration", "Metadata", "LogStorage", "Platform",
-            "Networking", "ToolIO", "ToolKit",
+            "Networking", "Client", "ClientAdmin", "ToolIO", "ToolKit",
         ], optimize: .buildTime),
     module(
         "NodeTools", in: "Tools",

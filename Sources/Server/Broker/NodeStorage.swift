@@ -89,6 +89,9 @@ final class NodeStorage {
                 in: metadataDirectory.directory.path, configuration, on: world.fileSystem,
                 now: world.dataLoops[0].wallTime)
             metadata.reserve = metadataDirectory.handle.reserve
+            try metadata.updateMarkers(
+                configuration,
+                partitionDirectories: checked.replicaDirectories.map(\.directory.path))
             let opening = metadata.log.recoveryReport
             if opening.truncatedBytes > 0 || opening.segmentsRemoved > 0 {
                 // A torn last write is normal after a power loss. Anything more is corruption, which a controller can

@@ -10,6 +10,8 @@ extension Raft {
         /// Whether this node has the controller role. Other nodes never become candidate or leader, and need not fsync
         /// before they fetch.
         public var isController: Bool
+        /// Whether this node has the broker role. A controller without that role expects separate brokers to exist.
+        public var isBroker = true
         /// `controller.quorum.voters`; empty for a dynamic quorum.
         public var staticVoters: VoterSet
         /// The addresses at which this replica discovers the leader (`controller.quorum.bootstrap.servers`).
@@ -70,6 +72,11 @@ extension Raft {
         static let observerSessionTimeout = Duration.seconds(300)
         /// A new voter counts as caught up only if it has fetched within this time (KIP-853).
         static let caughtUpAge = Duration.seconds(3600)
+        /// How long a new voter waits for requests from running brokers before a cluster is formed, if the cluster is
+        /// expected to have nodes that are not voters.
+        static let brokerWaitInNewCluster = Duration.seconds(1)
+        /// How long a new voter waits for requests from running brokers before it elects a voter that has a log.
+        static let brokerWaitInExistingCluster = Duration.seconds(3)
         /// The maximum number of endpoints per voter.
         static let endpoints = 64
         /// The maximum length in bytes of a voter's host name or listener name.

@@ -45,6 +45,8 @@ extension Raft {
         case highWatermarkAdvanced(to: Offset)
         /// The replica has caught up after losing log data. Later restarts no longer need to pass `hasLostLogData`.
         case lostLogDataRecovered
+        /// The replica has caught up after it started with an empty log. Later restarts no longer pass `isNewVoter`.
+        case newVoterCaughtUp
         case leadershipChanged(LeaderAndTerm)
         /// Write an entry to the process log.
         case report(DiagnosticEvent)

@@ -16,7 +16,10 @@ extension Raft {
             effects.append(.reply(token, errorResponse(to: .vote(vote), .invalidVoterKey)))
             return
         }
-        let isGranted = !hasLostLogData && canGrant(to: vote)
+        let previousTerm = vote.isPreVote ? vote.term : Term(vote.term.rawValue - 1)
+        let isGranted =
+            !hasLostLogData && maySupportCandidate(at: vote.position, after: previousTerm)
+            && canGrant(to: vote)
         if isGranted, !vote.isPreVote { recordVote(for: vote.candidate, now: now, &effects) }
         let response = Response.VoteResponse(knownLeader: knownLeader, isGranted: isGranted)
         effects.append(.reply(token, .vote(response)))
@@ -83,7 +86,8 @@ extension Raft {
         guard let voter = vote.voter else { return }
         switch role {
         case .prospective(var state):
-            guard vote.isPreVote else { return }
+            // A new voter abandons its pre-vote if another node has reported a longer log in the meantime.
+            guard vote.isPreVote, canBecomeCandidate else { return }
             if response.error == .unsupportedVersion {
                 // The peer does not support pre-vote, so fall back to a standard election.
                 return becomeCandidate(now: now, &effects)

@@ -17,7 +17,12 @@ extension Raft {
         }
         guard fetch.offset == log.end, fetch.lastEpoch == log.lastEpoch else { return }
         guard !state.isAppending, state.download == nil else { return }
-        recordLeaderContact(now: now)
+        // A leader that lacks committed records cannot be followed. The fetch timeout must expire, so that a voter of a
+        // recovered quorum replaces a leader that the former voters have elected among themselves.
+        if !discardsCommittedRecords(response.outcome) { recordLeaderContact(now: now) }
+        if case .records = response.outcome {
+            checkNewVoterCaughtUp(to: response.highWatermark, &effects)
+        }
         switch response.outcome {
         case .records(let bytes) where bytes.isEmpty:
             followHighWatermark(response.highWatermark, &effects)
@@ -29,6 +34,14 @@ extension Raft {
             effects.append(.appendFetched(bytes, at: log.end, term: term))
         case .diverging(let end): truncate(towards: end, peer: peer, now: now, &effects)
         case .snapshot(let id): beginDownload(of: id, peer: peer, now: now, &effects)
+        }
+    }
+
+    private func discardsCommittedRecords(_ outcome: Response.FetchResponse.Outcome) -> Bool {
+        switch outcome {
+        case .records: false
+        case .diverging(let end): log.truncationPoint(end) < committedFloor
+        case .snapshot(let id): id.offset < committedFloor
         }
     }
 

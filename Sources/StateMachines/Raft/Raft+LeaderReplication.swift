@@ -171,6 +171,7 @@ extension Raft {
         withLeaderState { $0.hasCommitted = true }
         effects.append(.highWatermarkAdvanced(to: candidate))
         completeVoterChangeIfCommitted(&effects)
+        checkNewVoterCaughtUp(to: candidate, &effects)
         completeDelayedFetches(&effects)
     }
 

@@ -22,6 +22,7 @@ extension Raft {
             return
         }
         if let sender = request.sender { peerRequests.messageReceived(.replica(sender)) }
+        recordLogPosition(in: request, now: now)
         switch request {
         case .vote(let vote): handleVoteRequest(vote, token: token, now: now, &effects)
         case .beginEpoch(let begin):

@@ -77,7 +77,7 @@ extension Raft {
 
     private func fetch(maxWait: Duration) -> Request.FetchRequest {
         Request.FetchRequest(
-            term: term, replica: key, offset: log.end, lastEpoch: log.lastEpoch,
+            term: term, replica: fetchingKey, offset: log.end, lastEpoch: log.lastEpoch,
             highWatermark: highWatermark ?? Offset.none, maxWait: maxWait,
             maxBytes: configuration.fetchBytesMax)
     }

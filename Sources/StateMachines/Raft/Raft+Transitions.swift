@@ -106,8 +106,9 @@ extension Raft {
 
     mutating func reportLeadershipChange(_ effects: inout [Effect]) {
         // A resigned leader still names itself in responses, but the application must not treat it as the leader.
-        let isResigned = role.name == .resigned
-        let now = LeaderAndTerm(leader: isResigned ? nil : leader, term: term)
+        // The same applies to a former leader that has lost its disk, which other replicas still name as the leader.
+        let isFormerLeader = leader == configuration.id && !isLeader
+        let now = LeaderAndTerm(leader: isFormerLeader ? nil : leader, term: term)
         // A restarted replica may know the leader's id before its address. Report again once the address is known.
         let isFound = wasLeaderAddressUnknown && leaderAddress != nil
         guard now != reportedLeadership || isFound else { return }
@@ -219,6 +220,7 @@ extension Raft {
 
     /// Runs at the end of every event: fires expired timers, proposes a pending voter change and sends due requests.
     mutating func finishEvent(now: Instant, _ effects: inout [Effect]) {
+        advanceNewVoterWait(now: now)
         runTimers(now: now, &effects)
         countNewTerm(now: now)
         proposeVoters(now: now, &effects)

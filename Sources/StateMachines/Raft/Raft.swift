@@ -19,6 +19,8 @@ public import Model
 /// - The log is never truncated below the high watermark.
 /// - Observers never become candidate or leader. A voter that lost log data neither campaigns nor votes until it has
 ///   caught up.
+/// - A voter that started with an empty log supports only a candidate whose log is as up to date as the logs of all
+///   other voters, until it has caught up.
 ///
 /// Differences from Kafka, all compatible with the protocol:
 /// - A replica that the latest voter set removes may still campaign until that set is committed.
@@ -46,6 +48,8 @@ public struct Raft: Sendable {
     var isShuttingDown = false
     /// Whether this replica lost durable log data and has not yet caught up with everything committed.
     var hasLostLogData: Bool
+    /// The other nodes' log positions, or nil unless this replica started with an empty log and has not caught up yet.
+    var newVoter: NewVoterState?
     /// The earliest time at which the next leader discovery request may be sent.
     var discoveryNotBefore: Instant
     /// When leader discovery started. A successful response from a leader resets it to nil.
@@ -65,9 +69,11 @@ public struct Raft: Sendable {
     ///   - hasLostLogData: Whether the log was truncated because of corruption. Commits may have relied on the lost
     ///     records, so the replica neither votes nor campaigns until it has all committed records again.
     ///     `Effect.lostLogDataRecovered` signals that point.
+    ///   - isNewVoter: Whether the replica is a controller that started with an empty log, in this process or an
+    ///     earlier process, and has not received `Effect.newVoterCaughtUp` since.
     public init(
         configuration: Configuration, stored: ElectionState, log: RaftLogState,
-        hasLostLogData: Bool = false, now: Instant, seed: UInt64
+        hasLostLogData: Bool = false, isNewVoter: Bool = false, now: Instant, seed: UInt64
     ) {
         precondition(log.isDurable, "the log must be durable at startup")
         precondition(
@@ -76,6 +82,7 @@ public struct Raft: Sendable {
         self.configuration = configuration
         self.log = log
         self.hasLostLogData = hasLostLogData
+        newVoter = isNewVoter ? NewVoterState(startedAt: now) : nil
         persisted = stored
         random = PRNG(seed: seed)
         discoveryNotBefore = now
@@ -107,6 +114,7 @@ public struct Raft: Sendable {
     /// Returns the earliest time at which a timer, request timeout or retry backoff expires.
     public func nextDeadline(after now: Instant) -> Instant {
         var next = peerRequests.nextDeadline(after: now)
+        if case .waitingForBrokers(let deadline)? = newVoter?.phase { next = min(next, deadline) }
         switch role {
         case .unattached(let state):
             if canBecomeCandidate { next = min(next, state.electionDeadline) }
@@ -243,6 +251,7 @@ public struct Raft: Sendable {
     var canBecomeCandidate: Bool {
         configuration.isController && !isShuttingDown && !hasLostLogData
             && (isVoter || isRemovalUncommitted)
+            && maySupportCandidate(at: log.position, after: term)
     }
 
     /// Whether this replica's removal from the voter set is in its log but not known to be committed. The replica then

@@ -31,7 +31,9 @@ extension ClusterChecks {
                 "The metadata quorum has no leader: topics cannot be created or changed, and "
                     + "failed partition leaders are not replaced.",
                 evidence: evidence.joined(separator: "; "),
-                remedy: "\(action); a majority of the controllers must run and reach each other")
+                remedy: "\(action); a majority of the controllers must run and reach each other; "
+                    + "if a majority is lost for good, stop a surviving node and run "
+                    + "martlet storage recover-quorum -c FILE --dry-run")
         ]
     }
 

@@ -32,6 +32,11 @@ extension Settings {
                 "controller.quorum.auto.format.enable", false,
                 "Martlet only. `server-start` formats empty log directories as a new single-node "
                     + "cluster. For development only; the node must be the only controller."),
+            .boolean(
+                "controller.quorum.wait.for.all.voters", true,
+                "Martlet only. A controller with an empty metadata log votes only after all voters "
+                    + "have reported their logs. If false, a majority of empty voters forms a new "
+                    + "cluster, even if another node has the metadata of an existing cluster."),
             .list(
                 "controller.quorum.bootstrap.servers", "", valid: .listOfNonEmpty,
                 "Bootstrap endpoints of a dynamic controller quorum, as host:port,…."),

@@ -1,9 +1,10 @@
+internal import LogStorage
 internal import Ports
 
-/// The marker file `.martlet_forgotten`, which records that a controller lost part of its metadata log to corruption
-/// and has not caught up yet. While this empty file exists, the controller neither votes nor becomes a candidate.
+/// The marker file `.martlet_forgotten`, which records that a controller lost part or all of its metadata log and has
+/// not caught up yet. While this empty file exists, the controller neither votes nor becomes a candidate.
 package struct DataLossMarker: Sendable {
-    private static let name = ".martlet_forgotten"
+    private static let name = QuorumMarkerName.dataLoss
 
     private let directory: String
     private let fileSystem: any FileSystem
@@ -17,10 +18,10 @@ package struct DataLossMarker: Sendable {
 
     /// A message that explains the data loss marker file to operators.
     package var explanation: String {
-        "Part of the metadata log was lost to corruption. This controller does not vote until it "
-            + "has fetched that part from the other controllers. If a majority of the controllers "
-            + "reports this, no leader can be elected. In that case, delete \(path) on the node "
-            + "with the highest logEnd and restart that node."
+        "Part or all of the metadata log was lost. This controller does not vote until it has "
+            + "fetched the lost records from the other controllers. If a majority of the controllers "
+            + "reports this, no leader can be elected. In that case, stop the node with the highest "
+            + "logEnd and run `martlet storage recover-quorum` on it."
     }
 
     package var exists: Bool { fileSystem.exists(path) }

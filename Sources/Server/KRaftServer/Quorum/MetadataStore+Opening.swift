@@ -37,6 +37,49 @@ extension MetadataStore {
         return try open()
     }
 
+    /// Creates or removes the marker files that restrict the elections of a controller without metadata (decision
+    /// 0146). Call this before the Raft state machine is created.
+    ///
+    /// - Parameter partitionDirectories: The log directories that hold the node's partitions. A partition log proves
+    ///   that the node has lost its metadata, whereas a node without partition logs may be new.
+    package func updateMarkers(
+        _ configuration: NodeConfiguration, partitionDirectories: [String]
+    ) throws(MetadataStoreError) {
+        guard configuration.isController else { return }
+        let isEmpty = try self.isEmpty()
+        // Only a combined node that knows no other controller has no reason to wait for other nodes.
+        var isAlone = false
+        if isEmpty, configuration.isBroker, configuration.bootstrapServers.count <= 1 {
+            isAlone = try Self.voters(configuration, files) == [configuration.nodeID]
+        }
+        var hasPartitions = false
+        do throws(LogError) {
+            for path in partitionDirectories where isEmpty && !hasPartitions {
+                hasPartitions = try !LogDirectory.logs(in: path, on: fileSystem).isEmpty
+            }
+        } catch {
+            throw .log(error)
+        }
+        do throws(FileError) {
+            if !configuration.settings.flag("controller.quorum.wait.for.all.voters") {
+                if newVoterMarker.exists { try newVoterMarker.remove() }
+                if isEmpty, dataLossMarker.exists { try dataLossMarker.remove() }
+            } else if hasPartitions {
+                try dataLossMarker.write()
+            } else if isEmpty, !isAlone {
+                try newVoterMarker.write()
+            }
+        } catch {
+            throw .log(.file(error))
+        }
+    }
+
+    /// Returns true if the store has no records, and no snapshot other than the snapshot that formatting writes.
+    private func isEmpty() throws(MetadataStoreError) -> Bool {
+        guard log.logEndOffset == .zero else { return false }
+        return try snapshots().allSatisfy { $0.offset == .zero }
+    }
+
     /// Returns the voters from the newest snapshot, or else from the static configuration, without reading the log.
     private static func voters(
         _ configuration: NodeConfiguration, _ files: LogStorage.SnapshotStore

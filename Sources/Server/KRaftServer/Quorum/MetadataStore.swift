@@ -41,6 +41,7 @@ package final class MetadataStore {
     /// The snapshots and the `quorum-state` file. Safe to use from any thread.
     let files: LogStorage.SnapshotStore
     package let dataLossMarker: DataLossMarker
+    let newVoterMarker: NewVoterMarker
     /// The disk space reserved for the metadata log.
     package var reserve: DiskReserve?
     /// The writer of the snapshot that is being downloaded from the leader, if any.
@@ -59,6 +60,7 @@ package final class MetadataStore {
         self.logDirectory = logDirectory
         files = LogStorage.SnapshotStore(in: logDirectory, on: fileSystem)
         dataLossMarker = DataLossMarker(in: logDirectory, on: fileSystem)
+        newVoterMarker = NewVoterMarker(in: logDirectory, on: fileSystem)
         do throws(LogError) {
             log = try PartitionLog.open(
                 .metadata, topicID: .metadata, in: files.directory, configuration: segments,

@@ -1,4 +1,5 @@
 internal import Model
+internal import Raft
 
 /// Tracks a period in which this node has no working quorum leader, in order to limit repeated log messages.
 ///
@@ -40,14 +41,60 @@ struct QuorumOutage {
         guard voters.count - silent.count < majority else {
             return (
                 "\(lead) A majority of the voters responds, but no election has completed.",
-                "Check the other controllers' logs, their disks and the network between them."
+                "Check the other controllers' logs, their disks and the network between them. "
+                    + Self.recoveryHint
             )
         }
         let names = silent.map { "\($0.rawValue)" }.joined(separator: ", ")
         return (
             "\(lead) It needs \(majority) of \(voters.count) voters, and these do not respond: "
                 + "\(names). Partition leaders cannot be elected and topics cannot be changed.",
-            "Start those nodes, or restore the network connection to them."
+            "Start those nodes, or restore the network connection to them. \(Self.recoveryHint)"
         )
+    }
+}
+
+// MARK: - Controllers that started without metadata
+
+extension QuorumOutage {
+    private static let recoveryHint =
+        "If a majority of the controllers is lost for good, see `martlet storage recover-quorum`."
+    private static let recovery =
+        "stop the node that has the newest metadata and run `martlet storage recover-quorum` on it"
+    private static let overrideFlag = "--override controller.quorum.wait.for.all.voters=false"
+
+    /// The cause and the remedy for a controller that has partition logs but no metadata log.
+    static let lostMetadataDiagnosis = (
+        cause:
+            "This controller has partition logs but no metadata log, so its metadata was lost. It "
+            + "does not vote until it has fetched the metadata from a leader, and no leader is known.",
+        remedy:
+            "Start the other controllers. If a majority has lost its metadata, \(recovery). If no "
+            + "node has any metadata, start this node once with \(overrideFlag) to form a new cluster "
+            + "without the existing topics."
+    )
+
+    /// Returns the cause and the remedy for a new voter that supports no candidate.
+    static func diagnosis(of wait: Raft.NewVoterWait) -> (cause: String, remedy: String) {
+        let lead = "This controller started with an empty metadata log"
+        switch wait {
+        case .voters(let voters):
+            let names = voters.map { "voter \($0.rawValue)" }.joined(separator: " and ")
+            return (
+                "\(lead), and is waiting for \(names). It votes only after every voter has reported its "
+                    + "log, because a missing voter may have the metadata of an existing cluster.",
+                "Start \(names), or read the log of a voter that is already running. To form a new "
+                    + "cluster without all voters, start the available voters once with \(overrideFlag). "
+                    + "To restore an existing cluster without all voters, \(recovery)."
+            )
+        case .longerLog(let node, let position):
+            return (
+                "\(lead). Node \(node.rawValue) has newer metadata than every voter (offset "
+                    + "\(position.offset.rawValue), epoch \(position.epoch.rawValue)), so an election "
+                    + "would lose metadata.",
+                "To restore the cluster, \(recovery), or pass its log directory to that command with "
+                    + "--from. To elect a leader anyway, start the voters once with \(overrideFlag)."
+            )
+        }
     }
 }

@@ -28,6 +28,7 @@ extension Raft.Configuration {
                     listener: $0.listener, address: QuorumAddress(host: $0.host, port: $0.port))
             },
             listeners: configuration.controllerListenerNames)
+        isBroker = configuration.isBroker
         electionTimeout = configuration.electionTimeout
         fetchTimeout = configuration.quorumFetchTimeout
         electionBackoffMax = configuration.electionBackoffMax

@@ -1,5 +1,7 @@
+internal import Bytes
 package import Model
 package import Raft
+internal import Wire
 package import WireMessages
 
 /// The supported API versions of the Raft requests, all of which address `__cluster_metadata-0`. This file also
@@ -15,6 +17,9 @@ package enum QuorumProtocol {
     /// fields. The replica ID is in `replicaState` from version 15 on.
     static let fetchVersions: ClosedRange<Int16> = 17...18
     static let fetchSnapshotVersions: ClosedRange<Int16> = 1...1
+    /// The tag of the Fetch request field that holds the origin of the follower's log in four bytes (decision 0147). It
+    /// is far above the tags that Kafka assigns.
+    static let logOriginTag: UInt32 = 0x4d6a
 }
 
 /// A listener endpoint, which several request types define with the same fields.
@@ -171,6 +176,13 @@ extension FetchRequest {
         topic.topicID = TopicID.metadata.uuid
         topic.partitions = [partition]
         topics = [topic]
+        if let origin = fetch.logOrigin {
+            var writer = ByteWriter(capacity: 4)
+            writer.int32(Int32(bitPattern: origin))
+            unknownTaggedFields = [
+                RawTaggedField(tag: QuorumProtocol.logOriginTag, data: writer.finish())
+            ]
+        }
     }
 
     /// Returns the equivalent Raft request, or nil unless the request addresses exactly the metadata partition.
@@ -185,14 +197,18 @@ extension FetchRequest {
         let partition = topics[0].partitions[0]
         let id = version >= 15 ? replicaState.replicaID : replicaID
         let knowsWatermark = version >= 18 && partition.highWatermark != .max
-        return .fetch(
-            Raft.Request.FetchRequest(
-                term: Term(partition.currentLeaderEpoch),
-                replica: ReplicaKey(BrokerID(id), DirectoryID(partition.replicaDirectoryID)),
-                offset: Offset(partition.fetchOffset),
-                lastEpoch: LeaderEpoch(partition.lastFetchedEpoch),
-                highWatermark: knowsWatermark ? Offset(partition.highWatermark) : nil,
-                maxWait: .milliseconds(Int64(maxWaitMs)), maxBytes: Int(maxBytes)))
+        var fetch = Raft.Request.FetchRequest(
+            term: Term(partition.currentLeaderEpoch),
+            replica: ReplicaKey(BrokerID(id), DirectoryID(partition.replicaDirectoryID)),
+            offset: Offset(partition.fetchOffset),
+            lastEpoch: LeaderEpoch(partition.lastFetchedEpoch),
+            highWatermark: knowsWatermark ? Offset(partition.highWatermark) : nil,
+            maxWait: .milliseconds(Int64(maxWaitMs)), maxBytes: Int(maxBytes))
+        let origin = unknownTaggedFields.first { $0.tag == QuorumProtocol.logOriginTag }?.data
+        if let origin, origin.count == 4 {
+            fetch.logOrigin = origin.integer(at: 0, as: UInt32.self)
+        }
+        return .fetch(fetch)
     }
 }
 

@@ -27,6 +27,7 @@ extension RaftDriver {
             performDownload(effect)
         case .highWatermarkAdvanced: break  // `settle` delivers commits after all effects.
         case .lostLogDataRecovered: removeDataLossMarker()
+        case .newVoterCaughtUp: removeNewVoterMarker()
         case .leadershipChanged(let leadership):
             node.log.write(
                 leadership.leader == nil ? logLevel(of: "no leader") : .info, "quorumLeaderChanged",
@@ -88,6 +89,18 @@ extension RaftDriver {
             } catch {
                 // This is safe. After a restart the node merely catches up again before it votes.
                 log.warn("dataLossMarkerDeleteFailed", ["path": mark.path, "cause": error])
+            }
+        }
+    }
+
+    /// Deletes the new voter marker after this replica has caught up with a leader.
+    private func removeNewVoterMarker() {
+        flusher.perform { [marker = store.newVoterMarker, log = node.log] in
+            do throws(FileError) {
+                try marker.remove()
+            } catch {
+                // This is safe. After a restart, the node follows the rules for new voters until it has caught up.
+                log.warn("newVoterMarkerDeleteFailed", ["path": marker.path, "cause": error])
             }
         }
     }

@@ -34,7 +34,8 @@ extension RaftDriver {
                 EndQuorumEpochRequest(end, clusterID: cluster), QuorumProtocol.endVersions, id,
                 destination
             ) { $0.quorumResponse }
-        case .fetch(let fetch):
+        case .fetch(var fetch):
+            fetch.logOrigin = committedLogOrigin()
             send(
                 FetchRequest(fetch, clusterID: cluster), QuorumProtocol.fetchVersions, id,
                 destination
@@ -97,6 +98,7 @@ extension RaftDriver {
                 return
             }
             self.trackClusterID(of: destination, response.error)
+            self.stopIfLogOriginRejected(response, by: destination.connection)
             self.trackResponse(response, from: destination.peer)
             self.handle { raft, now, effects in
                 raft.responseReceived(response, to: id, now: now, &effects)
@@ -163,6 +165,10 @@ extension RaftDriver {
     ) {
         guard !isOverloaded, !isStopped else {
             respond(Self.unavailableResponse(of: request), .empty)
+            return
+        }
+        if clusterID == node.clusterID, let rejection = logOriginRejection(of: request) {
+            respond(rejection, .empty)
             return
         }
         let token = makeToken()

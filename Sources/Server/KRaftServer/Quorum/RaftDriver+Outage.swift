@@ -39,11 +39,22 @@ extension RaftDriver {
         }
     }
 
+    /// The reason why this controller takes no part in elections after it started without metadata, and the remedy. Nil
+    /// if the controller is not in that state.
+    private var missingLogDiagnosis: (cause: String, remedy: String)? {
+        if raft.configuration.isController, raft.log.end == .zero, store.dataLossMarker.exists {
+            return QuorumOutage.lostMetadataDiagnosis
+        }
+        return raft.newVoterWait.map(QuorumOutage.diagnosis(of:))
+    }
+
     private func reportOutage() {
         outageTimer = nil
         guard let current = outage, !isStopped else { return }
-        let diagnosis = current.diagnosis(
-            voters: raft.voters.voters.map(\.key.id), own: raft.configuration.id)
+        let diagnosis =
+            missingLogDiagnosis
+            ?? current.diagnosis(
+                voters: raft.voters.voters.map(\.key.id), own: raft.configuration.id)
         node.log.warn(
             "quorumUnavailable",
             [

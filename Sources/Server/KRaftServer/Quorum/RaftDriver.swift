@@ -57,6 +57,8 @@ package final class RaftDriver {
     var outageTimer: TimerID?
     /// The peers that reported a different cluster ID, each with a message for operators.
     var clusterIDMismatches: [Raft.Peer: String] = [:]
+    /// The checksum of the first batch of the log, once that batch is known to be committed.
+    var knownLogOrigin: UInt32?
     var replies: [Raft.RequestToken: (Raft.Response, SharedBytes) -> Void] = [:]
     private var nextToken: UInt64 = 0
 
@@ -85,7 +87,9 @@ package final class RaftDriver {
         let found = try Self.open(store, configuration.staticVoters)
         raft = Raft(
             configuration: configuration, stored: try store.storedElection(), log: found.shape,
-            hasLostLogData: store.dataLossMarker.exists, now: loop.now, seed: seed)
+            hasLostLogData: store.dataLossMarker.exists,
+            isNewVoter: configuration.isController && store.newVoterMarker.exists, now: loop.now,
+            seed: seed)
         deliveredEnd = found.snapshot?.id.offset ?? .zero
         loadedAtStart = found.snapshot
     }

@@ -37,6 +37,7 @@ public struct SimulationConfig: Equatable, Sendable {
         case .transactions: TransactionScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .shares: ShareGroupScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .slow: SlowClusterScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .wipedVoters: WipedVotersScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .balancer: BalancerScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .streams: ConsumerGroupScenario(seed: seed, .streams, recordsTimeline: recordsTimeline)
         }

@@ -21,6 +21,7 @@ extension ConsumerGroupScenario: SimulationRun {}
 extension TransactionScenario: SimulationRun {}
 extension ShareGroupScenario: SimulationRun {}
 extension SlowClusterScenario: SimulationRun {}
+extension WipedVotersScenario: SimulationRun {}
 extension BalancerScenario: SimulationRun {}
 
 /// The kind of simulation that a seed executes. The raw values are the command-line flags.
@@ -34,6 +35,8 @@ public enum SimulationKind: String, Sendable {
     /// The slow cluster simulation, in which all disks or all network links are slow. It runs only when requested
     /// explicitly.
     case slow = "--slow"
+    /// The simulation in which a majority of the voters is wiped. It runs only when requested explicitly.
+    case wipedVoters = "--wiped"
     /// The self-balancing simulation. It runs only when requested explicitly.
     case balancer = "--balancer"
 

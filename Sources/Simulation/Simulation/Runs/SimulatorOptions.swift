@@ -11,15 +11,15 @@ public struct SimulatorOptions: Equatable, Sendable {
 
     public static let usage = """
         usage: simulate [SEED | FIRST-LAST | regressions] [--faults | --groups | --transactions |
-                        --shares | --streams | --slow | --balancer] [--timeline] [--twice]
-                        [--until-failure] [--nodes N] [--seconds N]
+                        --shares | --streams | --slow | --wiped | --balancer] [--timeline]
+                        [--twice] [--until-failure] [--nodes N] [--seconds N]
 
         Runs the given seeds (default: 1-200) and prints one line for each. `regressions` selects
         the seeds that failed in the past. For a failing seed, the output shows the violated
         invariant, the preceding events and the command to reproduce it. The exit code is then 1.
 
         By default, five of every eight seeds test general faults, one tests consumer groups, one
-        transactions and one share groups. The first seven options select one kind for all seeds:
+        transactions and one share groups. The first eight options select one kind for all seeds:
 
         --faults     producers, standalone consumers and admin operations under all faults
         --groups     consumer groups
@@ -27,6 +27,7 @@ public struct SimulatorOptions: Equatable, Sendable {
         --shares     share groups
         --streams    streams groups
         --slow       all disks or all links are slow at once, and the cluster must stay available
+        --wiped      a majority of the voters is wiped and formatted again
         --balancer   self-balancing while brokers join and die and controllers fail over
         --timeline   print every event
         --twice      run each seed twice and check that the traces match
@@ -55,7 +56,7 @@ public struct SimulatorOptions: Equatable, Sendable {
                 }
                 size.faultTime = .seconds(count)
             case "--faults", "--groups", "--transactions", "--shares", "--streams", "--slow",
-                "--balancer":
+                "--wiped", "--balancer":
                 kind = SimulationKind(rawValue: argument)
             case "--until-failure": stopsAtFailure = true
             case "regressions": wantsRegressions = true

@@ -87,6 +87,9 @@ public enum RaftRequest: Equatable, Sendable {
         public let highWatermark: Offset?
         public let maxWait: Duration
         public let maxBytes: Int
+        /// The checksum of the first batch of the follower's log, if that batch is committed (decision 0147). The
+        /// driver sets and compares the checksum. Apache Kafka does not send it.
+        public var logOrigin: UInt32?
 
         public init(
             term: Term, replica: ReplicaKey, offset: Offset, lastEpoch: LeaderEpoch,

@@ -231,15 +231,8 @@ struct NodeInspector: Sendable {
         ) {
             self.address = address
             self.isController = isController
-            let isEncrypted = node.securityProtocols[listener]?.isEncrypted == true
             // A separate check reports TLS settings that cannot be read.
-            var tls: TLSSettings?
-            if isEncrypted, case .success(let settings) = node.readTLS(of: listener) {
-                tls = settings
-                // The address is local or comes from the voter list, so it may not match the certificate.
-                tls?.checksHostNames = false
-            }
-            self.tls = tls
+            tls = node.probeTLS(of: listener)
         }
     }
 

@@ -175,8 +175,8 @@ package struct StorageFormatter: Sendable {
     /// Returns the content of `bootstrap.checkpoint`: the cluster's first metadata records in snapshot format.
     func bootstrap(now: Timestamp) throws -> SharedBytes {
         var writer = ByteWriter(capacity: 1024)
-        let header = try Self.body(SnapshotHeaderRecord())
-        writer.bytes(Self.control([(.snapshotHeader, header)], at: 0, now: now))
+        let encoder = SnapshotEncoder(epoch: .zero, now: now)
+        writer.bytes(try encoder.controlBatch([(.snapshotHeader, SnapshotHeaderRecord())], at: 0))
         let records =
             BootstrapRecords.records(for: bootstrapLevels)
             + credentials.map { MetadataRecord.userScramCredential($0) }
@@ -188,61 +188,19 @@ package struct StorageFormatter: Sendable {
             batch.append(timestamp: now, key: nil, value: try record.framed())
         }
         writer.bytes(try batch.finish())
-        let footer = try Self.body(SnapshotFooterRecord())
-        writer.bytes(
-            Self.control([(.snapshotFooter, footer)], at: Int64(records.count) + 1, now: now))
+        let end = Int64(records.count) + 1
+        writer.bytes(try encoder.controlBatch([(.snapshotFooter, SnapshotFooterRecord())], at: end))
         return writer.finish()
     }
 
     /// Returns the initial snapshot of a dynamic quorum, which holds `kraft.version` and the voter set.
     func voters(now: Timestamp) throws -> SharedBytes {
-        var header = SnapshotHeaderRecord()
-        header.lastContainedLogTimestamp = now.rawValue
-        var version = KRaftVersionRecord()
-        version.kRaftVersion = 1
-        var voters = VotersRecord()
-        voters.voters = initialControllers.map { controller in
-            var endpoint = VotersRecord.Endpoint()
-            endpoint.name = controllerListener
-            endpoint.host = controller.host
-            endpoint.port = controller.port
-            var voter = VotersRecord.Voter()
-            voter.voterID = controller.id.rawValue
-            voter.voterDirectoryID = controller.directoryID.uuid
-            voter.endpoints = [endpoint]
-            voter.kRaftVersionFeature.minSupportedVersion = 0
-            voter.kRaftVersionFeature.maxSupportedVersion = 1
-            return voter
+        let voters = initialControllers.map { controller in
+            SnapshotEncoder.voter(
+                ReplicaKey(controller.id, controller.directoryID),
+                at: Endpoint(
+                    listener: controllerListener, host: controller.host, port: controller.port))
         }
-        var writer = ByteWriter(capacity: 1024)
-        writer.bytes(
-            Self.control(
-                [
-                    (.snapshotHeader, try Self.body(header)),
-                    (.kraftVersion, try Self.body(version)), (.kraftVoters, try Self.body(voters)),
-                ], at: 0, now: now))
-        let footer = try Self.body(SnapshotFooterRecord())
-        writer.bytes(Self.control([(.snapshotFooter, footer)], at: 3, now: now))
-        return writer.finish()
-    }
-
-    private static func body(_ record: some RecordMessage) throws(EncodeError) -> SharedBytes {
-        var writer = ByteWriter(capacity: 64)
-        try record.encode(to: &writer, version: 0)
-        return writer.finish()
-    }
-
-    private static func control(
-        _ records: [(ControlRecordType, SharedBytes)], at offset: Int64, now: Timestamp
-    ) -> SharedBytes {
-        var options = RecordBatchBuilder.Options()
-        options.baseOffset = Offset(offset)
-        options.partitionLeaderEpoch = .zero
-        options.isControl = true
-        var batch = RecordBatchBuilder(options)
-        for (type, value) in records { batch.append(control: type, value: value, timestamp: now) }
-        do { return try batch.finish() } catch {
-            preconditionFailure("an uncompressed batch cannot fail to build")
-        }
+        return try SnapshotEncoder(epoch: .zero, now: now).snapshot(voters: voters)
     }
 }

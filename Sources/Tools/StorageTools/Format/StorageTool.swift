@@ -13,35 +13,40 @@ package import ToolKit
 /// `StorageTool`).
 package enum StorageTool: Tool {
     package static let name = "storage"
-    package static let summary = "Format or inspect the log directories of a node."
+    package static let summary =
+        "Format or inspect the log directories of a node, or recover the quorum."
     package static let synopsis =
-        "(info | format | version-mapping | feature-dependencies | random-uuid)"
+        "(info | format | version-mapping | feature-dependencies | random-uuid | recover-quorum)"
     package static let maxPositionals = 1
     package static let lastValueWins = true
     package static let helpExitCode: Int32 = ExitCode.success
-    package static let flags = [
-        Flag("config", .value("file"), "The node's server.properties.", letter: "c"),
-        Flag.json(with: "info", "version-mapping", "feature-dependencies"),
-        Flag(
-            "cluster-id", .value("id"), "The cluster id. The random-uuid subcommand generates one.",
-            letter: "t"),
-        Flag("standalone", "Make this controller the only initial voter.", letter: "s"),
-        Flag(
-            "initial-controllers", .value("id@host:port:dirid,..."),
-            "The initial voters of the quorum.", letter: "I"),
-        Flag(
-            "no-initial-controllers",
-            "Write no initial voters. The node joins an existing or static quorum.",
-            letter: "N"),
-        Flag("ignore-formatted", "Skip directories that are already formatted.", letter: "g"),
-        Flag(
-            "release-version", .value("version"), "Use the feature levels of this release.",
-            letter: "r"),
-        Flag("feature", .values("name=level"), "A feature and its level. Repeatable.", letter: "f"),
-        Flag(
-            "add-scram", .values("mechanism=[name=...,password=...]"),
-            "A SCRAM credential to add to the initial metadata. Repeatable.", letter: "S"),
-    ]
+    package static let flags =
+        [
+            Flag("config", .value("file"), "The node's server.properties.", letter: "c"),
+            Flag.json(with: "info", "version-mapping", "feature-dependencies"),
+            Flag(
+                "cluster-id", .value("id"),
+                "The cluster id. The random-uuid subcommand generates one.",
+                letter: "t"),
+            Flag("standalone", "Make this controller the only initial voter.", letter: "s"),
+            Flag(
+                "initial-controllers", .value("id@host:port:dirid,..."),
+                "The initial voters of the quorum.", letter: "I"),
+            Flag(
+                "no-initial-controllers",
+                "Write no initial voters. The node joins an existing or static quorum.",
+                letter: "N"),
+            Flag("ignore-formatted", "Skip directories that are already formatted.", letter: "g"),
+            Flag(
+                "release-version", .value("version"), "Use the feature levels of this release.",
+                letter: "r"),
+            Flag(
+                "feature", .values("name=level"), "A feature and its level. Repeatable.",
+                letter: "f"),
+            Flag(
+                "add-scram", .values("mechanism=[name=...,password=...]"),
+                "A SCRAM credential to add to the initial metadata. Repeatable.", letter: "S"),
+        ] + RecoverQuorumCommand.flags
 
     package static func run(
         _ arguments: Arguments, on host: ToolContext
@@ -56,6 +61,10 @@ package enum StorageTool: Tool {
             return ExitCode.success
         case "info":
             return try info(arguments, host)
+        case "recover-quorum":
+            let node = try nodeConfiguration(arguments, host)
+            return try await RecoverQuorumCommand(node: node, arguments: arguments, host: host)
+                .run()
         case "version-mapping":
             for line in try FeatureLevels.versionMapping(arguments) { host.output.line(line) }
             return ExitCode.success

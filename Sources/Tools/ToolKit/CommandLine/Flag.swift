@@ -79,6 +79,13 @@ extension Flag {
         return flag
     }
 
+    /// Returns this flag as a flag that only the given action accepts.
+    package func restricted(to action: String) -> Flag {
+        var flag = self
+        flag.actions = [action]
+        return flag
+    }
+
     /// Returns a `--bootstrap-server` flag with the given short form and aliases. Tools use it if they need a short
     /// form or use `--broker-list` for broker IDs.
     package static func bootstrapServerFlag(letter: Character? = nil, aliases: [String] = [])

@@ -85,6 +85,8 @@ struct TestRaftDisk {
     var durable = 0
     /// Whether the node has lost durable entries and not yet caught up.
     var hasLostLogData = false
+    /// Whether the node started with an empty log and has not yet caught up.
+    var isNewVoter = false
     var start = 0
     var snapshots: [OffsetAndEpoch: SharedBytes] = [:]
     var oldestSnapshot: OffsetAndEpoch?

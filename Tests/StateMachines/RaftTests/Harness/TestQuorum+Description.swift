@@ -27,6 +27,7 @@ extension TestQuorum {
         case .installSnapshot(let id, size: _): "installs snapshot \(id.offset.rawValue)"
         case .abandonSnapshot(let id): "abandons snapshot \(id.offset.rawValue)"
         case .highWatermarkAdvanced(to: let end): "committed \(end.rawValue)"
+        case .newVoterCaughtUp: "caught up as a new voter"
         case .lostLogDataRecovered: "recovered its lost log data"
         case .leadershipChanged(let now):
             "reports leader=\(name(now.leader)) term=\(now.term.rawValue)"

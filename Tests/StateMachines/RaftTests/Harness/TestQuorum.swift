@@ -287,6 +287,7 @@ struct TestQuorum {
             install(id, size: size, at: index)
         case .highWatermarkAdvanced(to: let offset):
             check.advanced(&nodes, index, to: Int(offset.rawValue))
+        case .newVoterCaughtUp: nodes[index].disk.isNewVoter = false
         case .lostLogDataRecovered: nodes[index].disk.hasLostLogData = false
         case .leadershipChanged(let leadership):
             check.observedLeadership(leadership, node: nodes[index].id)

@@ -82,7 +82,7 @@ struct TestRaftNode {
         var effects: [Raft.Effect] = []
         var fresh = Raft(
             configuration: configuration, stored: disk.election, log: makeLogState(),
-            hasLostLogData: disk.hasLostLogData, now: now, seed: seed)
+            hasLostLogData: disk.hasLostLogData, isNewVoter: disk.isNewVoter, now: now, seed: seed)
         fresh.start(now: now, &effects)
         raft = fresh
         pending = effects

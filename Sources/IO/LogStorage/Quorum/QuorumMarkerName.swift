@@ -1,0 +1,8 @@
+/// The names of the empty files in the metadata log directory that restrict a controller's part in elections. Apache
+/// Kafka ignores these files.
+public enum QuorumMarkerName {
+    /// The controller is known to have lost metadata records, and has not caught up with a leader yet.
+    public static let dataLoss = ".martlet_forgotten"
+    /// The controller started with an empty metadata log, and has not caught up with a leader yet.
+    public static let newVoter = ".martlet_new_voter"
+}

@@ -1,0 +1,55 @@
+internal import Client
+internal import ClientAdmin
+internal import Configuration
+internal import Model
+internal import ToolKit
+
+/// The check of whether the other controllers are still running, which precedes the recovery of a quorum.
+struct ControllerProbe: Sendable {
+    /// The time for which the probe waits for each response of a controller.
+    private static let timeout = Duration.seconds(2)
+    /// The maximum number of addresses that are probed.
+    private static let addressesMax = 32
+
+    /// The state of the process at a controller's address.
+    enum State: Hashable, Sendable {
+        case unreachable
+        /// The process responds, but it names no leader, or it requires credentials that the probe lacks.
+        case running
+        case hasLeader(BrokerID)
+    }
+
+    let host: ToolContext
+    let node: NodeConfiguration
+
+    /// Probes the addresses concurrently and returns the state of each address.
+    func states(of addresses: [ServerAddress]) async throws(ToolFailure) -> [ServerAddress: State] {
+        var admins: [ServerAddress: Admin] = [:]
+        for address in addresses.prefix(Self.addressesMax) where admins[address] == nil {
+            var client = ClientConfiguration(bootstrapServers: [address])
+            client.endpointType = .controllers
+            client.tls = node.controllerListenerNames.first.flatMap(node.probeTLS(of:))
+            client.operationTimeout = Self.timeout
+            admins[address] = Admin(client, runtime: try host.runtime())
+        }
+        return await withTaskGroup(of: (ServerAddress, State).self) { [admins] group in
+            for (address, admin) in admins {
+                group.addTask {
+                    let state = await Self.state(through: admin)
+                    await admin.close()
+                    return (address, state)
+                }
+            }
+            var states: [ServerAddress: State] = [:]
+            for await (address, state) in group { states[address] = state }
+            return states
+        }
+    }
+
+    private static func state(through admin: Admin) async -> State {
+        do { try await admin.waitUntilReachable(within: timeout) } catch { return .unreachable }
+        do { return .hasLeader(try await admin.describeQuorum(within: timeout).leaderID) } catch {
+            return .running
+        }
+    }
+}

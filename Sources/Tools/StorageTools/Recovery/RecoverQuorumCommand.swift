@@ -1,0 +1,163 @@
+internal import Bytes
+internal import Client
+internal import Configuration
+internal import InternalRecords
+internal import LogStorage
+internal import Metadata
+internal import Model
+internal import Platform
+internal import Ports
+internal import ToolIO
+internal import ToolKit
+
+/// The `storage recover-quorum` command, which makes a stopped node the only voter of its cluster after a majority of
+/// the controllers was lost (decision 0148). All checks precede the first change.
+struct RecoverQuorumCommand {
+    /// The flags of the `storage` tool that only this command accepts.
+    static let flags = [
+        Flag("dry-run", "With recover-quorum: show what may be lost, and change nothing."),
+        Flag("yes", "With recover-quorum: do not ask for confirmation."),
+        Flag(
+            "from", .value("directory"),
+            "With recover-quorum: read the metadata from this log directory of a stopped broker or "
+                + "controller, or from a copy of that directory."),
+    ].map { $0.restricted(to: "recover-quorum") }
+
+    let node: NodeConfiguration
+    let arguments: Arguments
+    let host: ToolContext
+
+    func run() async throws(ToolFailure) -> Int32 {
+        let plan = try await makePlan()
+        // The plan holds the directory locks.
+        defer { withExtendedLifetime(plan) {} }
+        for line in plan.sourceDescription + [""] { host.output.line(line) }
+        guard node.isController else {
+            guard arguments.has("dry-run") else { throw .failed(brokerInstructions) }
+            host.output.line(brokerInstructions)
+            return ExitCode.success
+        }
+        let recovered = try plan.recoveredMetadata()
+        let snapshot = try plan.snapshot(
+            of: recovered, endpoint: try ownEndpoint(), now: SystemClock.wall())
+        for line in try plan.consequences(of: recovered) + [""] { host.output.line(line) }
+        guard !arguments.has("dry-run") else {
+            host.output.line("This is a dry run. Nothing was changed.")
+            return ExitCode.success
+        }
+        if !arguments.has("yes") { try confirm() }
+        try apply(snapshot, as: recovered.snapshotID, in: plan.directories)
+        return ExitCode.success
+    }
+
+    // MARK: Checks
+
+    private func makePlan() async throws(ToolFailure) -> QuorumRecoveryPlan {
+        var directories = try RecoveryDirectories(
+            of: node, expectedClusterID: arguments.value("cluster-id"), on: host.fileSystem)
+        let own = try StoredMetadata(in: node.metadataDirectory, on: host.fileSystem)
+        var (sourcePath, source) = (node.metadataDirectory, own)
+        if let path = arguments.value("from") {
+            try directories.addSource(path)
+            (sourcePath, source) = (path, try StoredMetadata(in: path, on: host.fileSystem))
+        }
+        guard source.image.level(of: FeatureName.metadataVersion) > 0 else {
+            throw .failed(
+                "\(sourcePath) contains no cluster metadata. Run this command on a controller that has "
+                    + "the metadata, or pass a broker's log directory with --from. Nothing was changed."
+            )
+        }
+        guard source.image.metadataVersion <= .newest else {
+            throw .failed(
+                "The metadata in \(sourcePath) was written by a newer version. Nothing was changed."
+            )
+        }
+        let voters = try await probe(QuorumRecoveryPlan.formerVoters(in: source, of: node))
+        return QuorumRecoveryPlan(
+            node: node, directories: directories, sourcePath: sourcePath, source: source, own: own,
+            formerVoters: voters)
+    }
+
+    /// Returns the voters with their state. Throws if a controller has a leader, because the recovery would replace the
+    /// newer metadata of a working quorum.
+    private func probe(
+        _ voters: [QuorumRecoveryPlan.FormerVoter]
+    ) async throws(ToolFailure) -> [QuorumRecoveryPlan.FormerVoter] {
+        let addresses =
+            voters.compactMap(\.address)
+            + node.bootstrapServers.map { ServerAddress(host: $0.host, port: $0.port) }
+        let states = try await ControllerProbe(host: host, node: node).states(of: addresses)
+        for address in addresses {
+            guard case .hasLeader(let leader)? = states[address] else { continue }
+            throw .failed(
+                "The quorum is working: the controller at \(address) reports node \(leader.rawValue) as "
+                    + "the leader. Start this node to let it rejoin. To replace the metadata of that "
+                    + "quorum, stop its controllers first. Nothing was changed.")
+        }
+        return voters.map { voter in
+            var voter = voter
+            voter.isRunning = voter.address.flatMap { states[$0] } == .running
+            return voter
+        }
+    }
+
+    /// Returns the address at which the other nodes reach this controller.
+    private func ownEndpoint() throws(ToolFailure) -> Endpoint {
+        guard let advertised = node.advertisedControllerListeners.first else {
+            throw .failed("This controller has no listener. See controller.listener.names.")
+        }
+        guard let voter = node.staticVoters.first(where: { $0.id == node.nodeID }) else {
+            return advertised
+        }
+        return Endpoint(
+            listener: advertised.listener, host: voter.address.host, port: voter.address.port)
+    }
+
+    private var brokerInstructions: String {
+        "Node \(node.nodeID.rawValue) is not a controller, so nothing was changed. To recover the quorum "
+            + "from this broker's metadata, format a controller with the same cluster ID, copy "
+            + "\(node.metadataDirectory)/meta.properties and \(SnapshotStore.directoryName) into a "
+            + "directory on its machine, and run `martlet storage recover-quorum -c CONTROLLER_FILE "
+            + "--from DIRECTORY` there. Alternatively, add the controller role and a controller listener "
+            + "to this node's configuration and run this command again."
+    }
+
+    private func confirm() throws(ToolFailure) {
+        guard StandardStreams.isInputTerminal else {
+            throw .failed("Nothing was changed. Add --yes to recover the quorum.")
+        }
+        host.output.text("Type yes to recover the quorum: ")
+        host.output.flush()
+        let answer: SharedBytes
+        do { answer = try StandardStreams.read(atMost: 64) } catch {
+            throw .failed("standard input: \(error.reason)")
+        }
+        guard answer.utf8 == "yes\n" else { throw .failed("Nothing was changed.") }
+    }
+
+    // MARK: Changes
+
+    private func apply(
+        _ snapshot: SharedBytes, as id: OffsetAndEpoch, in directories: RecoveryDirectories
+    ) throws(ToolFailure) {
+        do {
+            let backup = try directories.backUpMetadata(now: SystemClock.wall())
+            host.output.line("The previous metadata files are kept in \(backup).")
+            try directories.install(snapshot, as: id)
+            try directories.removeMarkers()
+        } catch {
+            throw .failed(
+                "The recovery did not complete: \(error). No metadata was lost. Correct the cause and "
+                    + "run this command again.")
+        }
+        host.output.line(
+            "The quorum was recovered at epoch \(id.epoch.rawValue), offset \(id.offset.rawValue). Node "
+                + "\(node.nodeID.rawValue) is its only voter.")
+        host.output.line(
+            "Start this node before any other controller, and do not run this command on another node."
+        )
+        host.output.line(
+            "Then start the other controllers and add each with `martlet metadata-quorum add-controller`."
+        )
+    }
+}

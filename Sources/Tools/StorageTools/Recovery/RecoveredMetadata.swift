@@ -1,0 +1,97 @@
+internal import InternalRecords
+internal import Metadata
+internal import Model
+internal import ToolKit
+
+/// The contents of the snapshot with which a recovered quorum starts (decision 0148). This type performs no I/O.
+///
+/// The lost controllers may have committed records that the surviving copy lacks. Those records assigned offsets,
+/// epochs and producer IDs that brokers and clients still use. Each of these counters therefore advances by more than
+/// the lost records can have used, so that no value is assigned twice.
+struct RecoveredMetadata {
+    /// The increase of the metadata log offset. A broker epoch is an offset, so new broker epochs exceed lost epochs.
+    static let offsetIncrease: Int64 = 1_000_000_000
+    /// The increase of the Raft term and of each partition's leader epoch.
+    static let epochIncrease: Int32 = 100_000
+    /// The increase of each partition epoch, which changes more often than the leader epoch.
+    static let partitionEpochIncrease: Int32 = 1_000_000
+    /// The increase of the next producer ID, which is a million blocks of IDs.
+    static let producerIDIncrease: Int64 = 1_000_000_000
+
+    /// The snapshot's ID, which is beyond the log of every former voter and observer.
+    let snapshotID: OffsetAndEpoch
+    private(set) var records: [MetadataRecord] = []
+    /// The partitions for which only lost brokers are known to have all acknowledged records.
+    private(set) var unavailablePartitions: [TopicPartition] = []
+
+    /// - Parameters:
+    ///   - end: The highest offset and the highest Raft term that the survivor has seen.
+    ///   - lostBrokers: The brokers whose replicas are assumed to be lost together with their controllers.
+    /// - Throws: A failure if a counter is too close to its limit.
+    init(
+        from image: MetadataImage, end: OffsetAndEpoch, lostBrokers: Set<BrokerID>
+    ) throws(ToolFailure) {
+        snapshotID = OffsetAndEpoch(
+            offset: Offset(try Self.increase(end.offset.rawValue, by: Self.offsetIncrease)),
+            epoch: LeaderEpoch(try Self.increase(end.epoch.rawValue, by: Self.epochIncrease)))
+        for record in image.snapshot() {
+            switch record {
+            case .registerBroker(var broker):
+                // A broker must prove with a heartbeat that it still exists before it can lead a partition.
+                broker.fenced = true
+                records.append(.registerBroker(broker))
+            case .partition(let partition):
+                records.append(.partition(try recover(partition, in: image, lostBrokers)))
+            case .producerIds: break
+            default: records.append(record)
+            }
+        }
+        var producerIDs = ProducerIdsRecord()
+        producerIDs.brokerID = -1
+        producerIDs.brokerEpoch = -1
+        producerIDs.nextProducerID = try Self.increase(
+            image.nextProducerID.rawValue, by: Self.producerIDIncrease)
+        records.append(.producerIds(producerIDs))
+    }
+
+    /// Returns a partition without a leader, in which any surviving replica with all acknowledged records is eligible.
+    private mutating func recover(
+        _ stored: PartitionRecord, in image: MetadataImage, _ lostBrokers: Set<BrokerID>
+    ) throws(ToolFailure) -> PartitionRecord {
+        let complete = stored.isr + (stored.eligibleLeaderReplicas ?? [])
+        let surviving = complete.filter { !lostBrokers.contains(BrokerID($0)) }
+        let lastLeader = stored.leader >= 0 ? stored.leader : stored.lastKnownElr?.first
+        let isLastLeaderLost = lastLeader.map { lostBrokers.contains(BrokerID($0)) } ?? true
+        if surviving.isEmpty, isLastLeaderLost, let topic = image.topic(TopicID(stored.topicID)) {
+            unavailablePartitions.append(TopicPartition(topic.name, stored.partitionID))
+        }
+        let eligible = surviving.isEmpty ? complete : surviving
+        var partition = stored
+        partition.leader = -1
+        partition.leaderEpoch = try Self.increase(stored.leaderEpoch, by: Self.epochIncrease)
+        partition.partitionEpoch = try Self.increase(
+            stored.partitionEpoch, by: Self.partitionEpochIncrease)
+        guard image.hasEligibleLeaderReplicas else {
+            partition.isr = eligible
+            return partition
+        }
+        // A restarted broker leaves the ISR when it registers, but it stays in the ELR (KIP-966).
+        partition.isr = []
+        partition.eligibleLeaderReplicas = eligible.isEmpty ? nil : eligible
+        let fallback = isLastLeaderLost ? surviving.first ?? lastLeader : lastLeader
+        partition.lastKnownElr = fallback.map { [$0] }
+        return partition
+    }
+
+    /// Returns `value + step`, and leaves room for ten more such steps.
+    private static func increase<Value: FixedWidthInteger>(
+        _ value: Value, by step: Value
+    ) throws(ToolFailure) -> Value {
+        guard value <= Value.max - step * 11 else {
+            throw .failed(
+                "An offset, epoch or producer ID in the metadata is \(value), which is too high to be "
+                    + "increased by \(step). Nothing was changed.")
+        }
+        return value + step
+    }
+}

@@ -1,0 +1,193 @@
+internal import Bytes
+internal import InternalRecords
+internal import LogStorage
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Records
+internal import TextFormats
+internal import ToolKit
+internal import Wire
+
+/// A stopped node's copy of the cluster metadata: its newest snapshot and all records that follow the snapshot.
+///
+/// The copy includes records that are not known to be committed, because a Raft leader would commit them too.
+struct StoredMetadata {
+    /// The largest snapshot that is read, in bytes.
+    private static let snapshotBytesMax: Int64 = 4 << 30
+    /// The largest incomplete write that is accepted at the end of the log, in bytes. It exceeds any single batch.
+    private static let tornBytesMax: Int64 = 16 << 20
+
+    /// The end offset of the copy and the epoch of its last record.
+    private(set) var position = OffsetAndEpoch(offset: .zero, epoch: .zero)
+    /// The time at which the last record was written.
+    private(set) var timestamp = Timestamp.none
+    /// The Raft term in `quorum-state`, which may exceed the epoch of the last record.
+    private(set) var storedTerm = Term.zero
+    /// The latest voter set, or nil if the quorum is static.
+    private(set) var voters: [VotersRecord.Voter]?
+    /// The size in bytes of an incomplete write at the end of the log, which is ignored.
+    private(set) var tornBytes: Int64 = 0
+    private var loader = MetadataBatchLoader()
+
+    /// The metadata, without the records of an unfinished metadata transaction.
+    var image: MetadataImage { loader.published }
+
+    /// Reads the metadata in a log directory without changing any file.
+    ///
+    /// - Throws: A failure if a file is unreadable or corrupt, or if records are missing.
+    init(in logDirectory: String, on fileSystem: any FileSystem) throws(ToolFailure) {
+        let store = SnapshotStore(in: logDirectory, on: fileSystem)
+        do {
+            storedTerm = try Self.term(in: store)
+            if let id = try store.list().last { try replaySnapshot(id, in: store) }
+            if fileSystem.exists(store.directory) { try replayLog(in: store.directory, fileSystem) }
+        } catch {
+            throw .failed(
+                "The metadata in \(store.directory) is corrupt or unreadable: \(error). Nothing was "
+                    + "changed. Recover from another controller or from a broker.")
+        }
+    }
+
+    private struct Corruption: Error, CustomStringConvertible {
+        let description: String
+    }
+
+    private static func term(in store: SnapshotStore) throws -> Term {
+        guard let bytes = try store.readQuorumState() else { return .zero }
+        let invalid = Corruption(description: "the file quorum-state is not valid")
+        let state: JSONValue
+        do { state = try JSONValue(parsing: bytes.utf8 ?? "") } catch { throw invalid }
+        guard let term = state["leaderEpoch"]?.number.flatMap({ Int32($0.text) }), term >= 0 else {
+            throw invalid
+        }
+        return Term(term)
+    }
+
+    // MARK: Replay
+
+    private mutating func replaySnapshot(_ id: OffsetAndEpoch, in store: SnapshotStore) throws {
+        let incomplete = Corruption(description: "the snapshot \(store.path(id)) is incomplete")
+        guard let reader = try store.open(id) else { throw incomplete }
+        defer { reader.file.close() }
+        guard reader.size <= Self.snapshotBytesMax else {
+            throw Corruption(description: "the snapshot \(store.path(id)) is too large")
+        }
+        var sequence = RecordBatchSequence(try reader.read(at: 0, count: Int(reader.size)))
+        var hasFooter = false
+        while let batch = try sequence.next() {
+            try batch.checkCRC()
+            hasFooter =
+                try batch.isControl && batch.controlRecords().last?.type == .snapshotFooter
+            // The metadata records of the snapshot at offset 0 are bootstrap records, which the log repeats.
+            if batch.isControl || id.offset > .zero { try replay(batch) }
+        }
+        guard hasFooter else { throw incomplete }
+        position = id
+    }
+
+    private mutating func replayLog(in directory: String, _ fileSystem: any FileSystem) throws {
+        let snapshot = position
+        var validBytes: Int64 = 0
+        var logEnd = Offset.zero
+        // A log that differs from the snapshot at the snapshot's end is left over from an interrupted installation.
+        var isSuperseded = false
+        var failure: (any Error)?
+        try ReadOnlyLog(in: directory, on: fileSystem).forEachBatch { batch in
+            validBytes += Int64(batch.sizeInBytes)
+            logEnd = batch.nextOffset
+            if batch.baseOffset < snapshot.offset {
+                let isDifferent =
+                    batch.nextOffset > snapshot.offset
+                    || batch.partitionLeaderEpoch != snapshot.epoch
+                isSuperseded = batch.nextOffset >= snapshot.offset && isDifferent
+            } else if !isSuperseded {
+                do { try append(batch) } catch { failure = error }
+            }
+            return failure == nil
+        }
+        if let failure { throw failure }
+        try checkTail(of: directory, validBytes: validBytes, endingAt: logEnd, fileSystem)
+    }
+
+    private mutating func append(_ batch: RecordBatchView) throws {
+        // The checksum covers neither the base offset nor the epoch.
+        guard batch.baseOffset == position.offset, batch.partitionLeaderEpoch >= position.epoch
+        else {
+            throw Corruption(
+                description: "the batch at offset \(position.offset.rawValue) is missing or corrupt"
+            )
+        }
+        try replay(batch)
+        position = OffsetAndEpoch(offset: batch.nextOffset, epoch: batch.partitionLeaderEpoch)
+    }
+
+    private mutating func replay(_ batch: RecordBatchView) throws {
+        timestamp = max(timestamp, batch.maxTimestamp)
+        guard !batch.isControl else {
+            for control in try batch.controlRecords() where control.type == .kraftVoters {
+                var reader = ByteReader(control.value)
+                voters = try VotersRecord(from: &reader, version: 0).voters
+            }
+            return
+        }
+        var records: [MetadataRecord] = []
+        var cursor = try batch.records()
+        while let record = try cursor.next() {
+            records.append(try MetadataRecord(framed: record.value ?? .empty))
+        }
+        let end = MetadataPosition(
+            lastOffset: batch.lastOffset, term: Term(batch.partitionLeaderEpoch.rawValue),
+            timestamp: batch.maxTimestamp)
+        try loader.replay(records, endingAt: end)
+        // Discard the accumulated changes, which only a running node needs.
+        _ = loader.takeUpdate()
+    }
+
+    // MARK: The end of the log
+
+    /// Throws if the segments contain anything other than valid batches and one incomplete write at the end.
+    private mutating func checkTail(
+        of directory: String, validBytes: Int64, endingAt logEnd: Offset,
+        _ fileSystem: any FileSystem
+    ) throws {
+        let segments = try fileSystem.list(directory).compactMap { SegmentFileName($0.name) }
+            .filter { $0.kind == .log }
+        var sizes: [Int64] = []
+        for segment in segments {
+            let file = try fileSystem.open("\(directory)/\(segment)", .read)
+            defer { file.close() }
+            sizes.append(try file.size())
+        }
+        guard let last = segments.last, let lastSize = sizes.last else { return }
+        tornBytes = sizes.reduce(0, +) - validBytes
+        let corrupt = Corruption(
+            description: "the log cannot be read beyond offset \(position.offset.rawValue)")
+        guard last.offset <= position.offset, tornBytes <= min(lastSize, Self.tornBytesMax) else {
+            throw corrupt
+        }
+        let file = try fileSystem.open("\(directory)/\(last)", .read)
+        defer { file.close() }
+        let tail = try file.read(at: lastSize - tornBytes, count: Int(tornBytes))
+        guard Self.isTornWrite(tail, at: max(logEnd, last.offset)) else { throw corrupt }
+    }
+
+    /// Returns true if a crash can explain `tail`: it has only zeros, or it is the beginning of the batch at `offset`
+    /// and contains no later batch.
+    private static func isTornWrite(_ tail: SharedBytes, at offset: Offset) -> Bool {
+        guard tail.count >= RecordBatchHeader.lengthPrefix,
+            !(0..<tail.count).allSatisfy({ tail[$0] == 0 })
+        else { return true }
+        let base = tail.integer(at: RecordBatchHeader.FieldOffset.baseOffset, as: Int64.self)
+        let length = tail.integer(at: RecordBatchHeader.FieldOffset.batchLength, as: Int32.self)
+        guard base == offset.rawValue, Int(length) + RecordBatchHeader.lengthPrefix > tail.count
+        else { return false }
+        return !(1..<tail.count).contains { index in
+            do throws(RecordBatchError) {
+                return try RecordBatchView(tail, at: index).isCRCValid()
+            } catch {
+                return false  // No batch starts at this position.
+            }
+        }
+    }
+}

@@ -1,0 +1,85 @@
+internal import Bytes
+internal import InternalRecords
+internal import Metadata
+internal import Model
+internal import Records
+internal import Wire
+
+/// The encoder of the metadata snapshots (KIP-630) that `storage format` and `storage recover-quorum` write.
+struct SnapshotEncoder {
+    /// The size in bytes at which the encoder starts a new batch. Kafka reads batches of up to 8 MiB.
+    private static let batchBytesTarget = 1 << 20
+
+    /// The epoch in the snapshot's ID, which every batch must have too.
+    let epoch: LeaderEpoch
+    let now: Timestamp
+
+    /// Returns the entry of a `VotersRecord` for a controller that has one endpoint.
+    static func voter(_ key: ReplicaKey, at address: Endpoint) -> VotersRecord.Voter {
+        var endpoint = VotersRecord.Endpoint()
+        endpoint.name = address.listener
+        endpoint.host = address.host
+        endpoint.port = address.port
+        var voter = VotersRecord.Voter()
+        voter.voterID = key.id.rawValue
+        voter.voterDirectoryID = key.directoryID.uuid
+        voter.endpoints = [endpoint]
+        voter.kRaftVersionFeature.minSupportedVersion = 0
+        voter.kRaftVersionFeature.maxSupportedVersion = 1
+        return voter
+    }
+
+    /// Returns the snapshot of a dynamic quorum: `kraft.version` 1, the voter set, and `records` in `versions`.
+    func snapshot(
+        voters: [VotersRecord.Voter], records: [MetadataRecord] = [],
+        versions: MetadataRecordVersions = .newest
+    ) throws -> SharedBytes {
+        var header = SnapshotHeaderRecord()
+        header.lastContainedLogTimestamp = now.rawValue
+        var version = KRaftVersionRecord()
+        version.kRaftVersion = 1
+        var voterSet = VotersRecord()
+        voterSet.voters = voters
+        let controls: [(ControlRecordType, any RecordMessage)] = [
+            (.snapshotHeader, header), (.kraftVersion, version), (.kraftVoters, voterSet),
+        ]
+        var writer = ByteWriter(capacity: 1024)
+        writer.bytes(try controlBatch(controls, at: 0))
+        var next = 0
+        while next < records.count {
+            var batch = RecordBatchBuilder(options(at: Int64(controls.count + next)))
+            while next < records.count, batch.sizeInBytes < Self.batchBytesTarget {
+                let record = versions.strippingUnsupportedFields(records[next])
+                let value = try record.framed(version: versions.version(of: record))
+                batch.append(timestamp: now, key: nil, value: value)
+                next += 1
+            }
+            writer.bytes(try batch.finish())
+        }
+        let end = Int64(controls.count + records.count)
+        writer.bytes(try controlBatch([(.snapshotFooter, SnapshotFooterRecord())], at: end))
+        return writer.finish()
+    }
+
+    /// Returns one batch that contains the given control records.
+    func controlBatch(
+        _ records: [(ControlRecordType, any RecordMessage)], at offset: Int64
+    ) throws -> SharedBytes {
+        var options = options(at: offset)
+        options.isControl = true
+        var batch = RecordBatchBuilder(options)
+        for (type, record) in records {
+            var writer = ByteWriter(capacity: 64)
+            try record.encode(to: &writer, version: 0)
+            batch.append(control: type, value: writer.finish(), timestamp: now)
+        }
+        return try batch.finish()
+    }
+
+    private func options(at offset: Int64) -> RecordBatchBuilder.Options {
+        var options = RecordBatchBuilder.Options()
+        options.baseOffset = Offset(offset)
+        options.partitionLeaderEpoch = epoch
+        return options
+    }
+}

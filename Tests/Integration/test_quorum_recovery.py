@@ -1,0 +1,388 @@
+"""Tests controllers that lose their disks, and `storage recover-quorum` after a majority of the controllers is lost."""
+
+import glob
+import hashlib
+import os
+import re
+import shutil
+import signal
+import subprocess
+import unittest
+
+from confluent_kafka import Producer
+
+import test_operations
+from checker import read_all
+from cluster import BINARY, Cluster, run
+from pages import BASE, Page, play
+from test_quorum_changes import Quorum, poll_until
+
+# The timeout in seconds for any single step.
+LIMIT = 120
+METADATA = "__cluster_metadata-0"
+OVERRIDE = "controller.quorum.wait.for.all.voters"
+
+
+def data(node):
+    return node.properties["log.dirs"]
+
+
+def contents(directory):
+    """Returns the checksum of every file below a directory, by relative path."""
+    found = {}
+    for parent, _, names in os.walk(directory):
+        for name in set(names) - {".lock"}:
+            with open(os.path.join(parent, name), "rb") as file:
+                found[os.path.relpath(file.name, directory)] = hashlib.sha256(file.read()).hexdigest()
+    return found
+
+
+class Combined(Cluster):
+    """Three combined nodes, with a static or a dynamic quorum."""
+
+    def __init__(self, dynamic=False):
+        super().__init__(3, min_insync_replicas=1)
+        self.flags = []
+        if dynamic:
+            addresses = {n: f"127.0.0.1:{self.controller_port(n)}" for n in self.nodes}
+            self.flags = ["--initial-controllers", ",".join(
+                f"{n}@{address}:{run('storage', 'random-uuid').stdout.strip()}" for n, address in addresses.items())]
+            for node in self.nodes.values():
+                del node.properties["controller.quorum.voters"]
+                node.write_config(controller_quorum_bootstrap_servers=",".join(addresses.values()))
+
+    def format(self):
+        for node in self.nodes.values():
+            run("storage", "format", "-t", self.cluster_id, "-c", node.config, "--ignore-formatted", *self.flags)
+
+
+class QuorumTest(unittest.TestCase):
+    def begin(self, cluster):
+        """Starts the cluster, and writes ten records to the topic `orders`, which every broker replicates."""
+        self.cluster = self.enterContext(cluster)
+        cluster.start(LIMIT)
+        self.records = {}
+        self.create("orders")
+        return list(cluster.nodes.values())
+
+    def create(self, topic):
+        self.cluster.create_topic(topic)
+        self.produce(topic)
+
+    def produce(self, topic):
+        """Writes ten records with a new idempotent producer."""
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "log_level": 0})
+        records, errors = self.records.setdefault(topic, []), []
+        for _ in range(10):
+            records.append(f"record {len(records)}".encode())
+            producer.produce(topic, records[-1], on_delivery=lambda error, _: errors.append(error))
+        self.assertEqual(producer.flush(LIMIT), 0)
+        self.assertEqual(errors, [None] * 10)
+
+    def assert_records_are_served(self):
+        """Checks that every topic accepts more records, and returns all records that were written."""
+        for topic, records in self.records.items():
+            self.produce(topic)
+            found = read_all(self.cluster.bootstrap, topic, 0, LIMIT, log_level=0)
+            self.assertEqual([value for _, value in found], records)
+
+    def start(self, *nodes):
+        for node in nodes:
+            node.start()
+
+    def serve(self, *nodes):
+        self.start(*nodes)
+        for node in nodes:
+            node.wait_ready(LIMIT)
+
+    def kill(self, *nodes):
+        """Kills the nodes at the same moment, so that no node records the failure of another node."""
+        for node in nodes:
+            node.pause()
+        for node in nodes:
+            node.kill()
+
+    def wipe(self, *nodes):
+        """Deletes the directories of stopped nodes and formats them again."""
+        for node in nodes:
+            shutil.rmtree(data(node))
+            os.remove(node.log)
+        self.cluster.format()
+
+    def logged(self, node, text):
+        """Waits for a log line that contains `text`, and returns that line."""
+        return poll_until(f"node {node.number} logs {text!r}", lambda: next(
+            (line for line in node.tail(100_000).splitlines() if text in line), None), LIMIT)
+
+    def recover(self, node, *flags, check=True):
+        return run("storage", "recover-quorum", "-c", node.config, *flags, check=check, input="", timeout=LIMIT)
+
+    def wait_for_isr(self, topic, size):
+        def isr():
+            shown = run("topics", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--topic", topic,
+                        check=False).stdout
+            return "".join(re.findall(r"Isr: ([\d,]+)", shown)).split(",")
+        poll_until(f"{size} in-sync replicas", lambda: len(isr()) == size, LIMIT)
+
+
+class NewCluster(QuorumTest):
+    def test_new_voters_wait_for_the_last_voter_and_name_it(self):
+        self.cluster = self.enterContext(Combined())
+        first, second, last = self.cluster.nodes.values()
+        self.cluster.format()
+        self.start(first, second)
+        self.assertIn(f"--override {OVERRIDE}=false", self.logged(first, "is waiting for voter 3."))
+        self.assertFalse(first.is_ready() or second.is_ready())
+        self.serve(last)
+
+    def test_a_majority_forms_a_cluster_with_the_override(self):
+        self.cluster = self.enterContext(Combined())
+        first, second, last = self.cluster.nodes.values()
+        self.cluster.format()
+        # The first attempt leaves a marker file, which the override must also disable.
+        self.start(first)
+        self.logged(first, "is waiting for voter 2 and voter 3.")
+        first.kill()
+        for node in first, second:
+            node.write_config(**{OVERRIDE: "false"})
+        self.serve(first, second)
+        self.serve(last)
+
+
+class WipedVoters(QuorumTest):
+    def rejoin_a_voter_that_starts_last(self, dynamic):
+        intact, *wiped = self.begin(Combined(dynamic))
+        self.kill(intact, *wiped)
+        self.wipe(*wiped)
+        self.start(*wiped)
+        for node in wiped:
+            self.logged(node, "is waiting for voter 1.")
+            self.assertFalse(node.is_ready())
+        self.serve(intact)
+        self.assert_records_are_served()
+        self.wait_for_isr("orders", 3)
+
+    def test_wiped_static_voters_rejoin_an_intact_voter_that_starts_last(self):
+        self.rejoin_a_voter_that_starts_last(dynamic=False)
+
+    def test_wiped_dynamic_voters_rejoin_an_intact_voter_that_starts_last(self):
+        self.rejoin_a_voter_that_starts_last(dynamic=True)
+
+    def test_wiped_voters_rejoin_an_intact_voter_that_keeps_running(self):
+        intact, *wiped = self.begin(Combined())
+        self.kill(*wiped)
+        self.wipe(*wiped)
+        self.serve(*wiped)
+        self.assert_records_are_served()
+        self.wait_for_isr("orders", 3)
+
+    def test_a_wiped_voter_that_is_formatted_as_standalone_joins_the_running_quorum(self):
+        wiped, *others = self.begin(Combined(dynamic=True))
+        self.kill(wiped)
+        self.cluster.flags = ["--standalone"]
+        self.wipe(wiped)
+        self.serve(wiped)
+        self.assertNotIn("to=leader", wiped.tail(100_000))
+        self.wait_for_isr("orders", 3)
+
+    def test_voters_with_partitions_but_no_metadata_wait_for_a_recovery(self):
+        intact, *wiped = self.begin(Combined())
+        self.kill(intact, *wiped)
+        for node in wiped:
+            shutil.rmtree(os.path.join(data(node), METADATA))
+        self.start(intact, *wiped)
+        for node in wiped:
+            self.assertIn("recover-quorum", self.logged(node, "has partition logs but no metadata log"))
+        intact.kill()
+        self.assertIn("2 (running), 3 (running)", self.recover(intact, "--yes").stdout)
+        self.serve(intact)
+        self.assert_records_are_served()
+        self.wait_for_isr("orders", 3)
+
+    def test_wiped_controllers_wait_while_a_running_broker_has_the_metadata(self):
+        *controllers, broker, other = self.begin(Quorum(static=True))
+        self.kill(*controllers)
+        self.wipe(*controllers)
+        self.start(*controllers)
+        self.assertIn("recover-quorum", self.logged(controllers[0], "has newer metadata than every voter"))
+        self.assertFalse(any("to=leader" in node.tail(100_000) for node in controllers))
+        self.kill(controllers[0], broker)
+        self.assertIn("is not a controller", self.recover(broker, "--yes", check=False).stderr)
+        self.assertRegex(self.recover(broker, "--dry-run").stdout, r"Position: +epoch \d+, offset \d+")
+        self.recover(controllers[0], "--from", data(broker), "--yes")
+        self.serve(controllers[0], broker)
+        self.assert_records_are_served()
+
+    def test_a_broker_keeps_its_metadata_when_wiped_controllers_have_formed_a_new_cluster(self):
+        *controllers, broker = self.begin(Quorum(brokers=1))
+        self.kill(broker, *controllers)
+        self.wipe(*controllers)
+        self.serve(*controllers)
+        segment = os.path.join(METADATA, "0" * 20 + ".log")
+        before = contents(data(broker))[segment]
+        broker.start()
+        self.assertNotEqual(broker.process.wait(LIMIT), 0)
+        self.logged(broker, "has a different metadata log")
+        self.assertEqual(contents(data(broker))[segment], before)
+        self.kill(*controllers)
+        self.recover(controllers[0], "--from", data(broker), "--yes")
+        self.serve(*controllers, broker)
+        self.assert_records_are_served()
+
+
+class LostMajority(QuorumTest):
+    def recover_and_grow(self, dynamic):
+        survivor, *lost = self.begin(Combined(dynamic))
+        self.kill(survivor, *lost)
+        before = contents(os.path.join(data(survivor), METADATA))
+        shown = self.recover(survivor, "--yes").stdout
+        self.assertEqual(contents(re.search(r"are kept in (\S+)\.", shown)[1]), before)
+        self.serve(survivor)
+        self.assert_records_are_served()
+        self.cluster.flags = ["--no-initial-controllers"]
+        self.wipe(*lost)
+        self.serve(*lost)
+        for node in lost:
+            poll_until(f"node {node.number} is a voter", lambda: run(
+                "metadata-quorum", "--bootstrap-server", self.cluster.bootstrap, "--command-config", node.config,
+                "add-controller", check=False).returncode == 0, LIMIT)
+        self.wait_for_isr("orders", 3)
+        survivor.kill()
+        self.create_after_failover("payments")
+        self.assert_records_are_served()
+
+    def create_after_failover(self, topic):
+        poll_until("a new active controller", self.cluster.controller, LIMIT)
+        self.cluster.create_topic(topic, replication=2)
+        self.produce(topic)
+
+    def test_the_survivor_of_a_static_quorum_serves_its_records_and_accepts_new_voters(self):
+        self.recover_and_grow(dynamic=False)
+
+    def test_the_survivor_of_a_dynamic_quorum_serves_its_records_and_accepts_new_voters(self):
+        self.recover_and_grow(dynamic=True)
+
+    def test_former_voters_that_elected_a_leader_among_themselves_join_the_recovered_cluster(self):
+        survivor, *former = self.begin(Combined())
+        self.kill(survivor, *former)
+        self.recover(survivor, "--yes")
+        self.serve(survivor)
+        self.cluster.create_topic("afterwards", replication=1)
+        self.produce("afterwards")
+        self.produce("orders")
+        self.assertEqual(survivor.terminate(), 0)
+        self.serve(*former)
+        self.serve(survivor)
+        for node in former:
+            self.logged(node, "snapshotInstalled")
+        self.assertEqual(self.cluster.controller(), survivor.number)
+        self.wait_for_isr("orders", 3)
+        self.assert_records_are_served()
+
+    def test_running_brokers_with_newer_metadata_rejoin_without_reusing_epochs_or_producer_ids(self):
+        survivor, *lost, first, second = self.begin(Quorum())
+        survivor.kill()
+        # The survivor misses new broker epochs, leader epochs and blocks of producer IDs.
+        for broker in first, second, first:
+            self.assertEqual(broker.terminate(), 0)
+            self.serve(broker)
+            self.wait_for_isr("orders", 2)
+            self.produce("orders")
+        self.kill(*lost)
+        doctor = run("doctor", "--bootstrap-server", self.cluster.bootstrap, check=False, timeout=LIMIT)
+        self.assertIn("martlet storage recover-quorum", doctor.stdout)
+        self.recover(survivor, "--yes")
+        self.serve(survivor)
+        for broker in first, second:
+            self.logged(broker, "snapshotInstalled offset=1000000")
+        self.wait_for_isr("orders", 2)
+        for broker in first, second:
+            self.assertEqual(broker.terminate(), 0)
+            self.serve(broker)
+            self.wait_for_isr("orders", 2)
+        self.assert_records_are_served()
+        dump = run("dump-log", "--files", os.path.join(data(first), "orders-0", "0" * 20 + ".log")).stdout
+        producer_id, epoch = re.findall(r"producerId: (\d+).*partitionLeaderEpoch: (\d+)", dump)[-1]
+        self.assertGreaterEqual(int(producer_id), 1_000_000_000)
+        self.assertGreaterEqual(int(epoch), 100_000)
+
+    def assert_refused(self, node, message, *flags):
+        before = contents(data(node))
+        done = self.recover(node, *flags, check=False)
+        self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
+        self.assertIn(message, done.stderr)
+        self.assertEqual(contents(data(node)), before)
+
+    def test_recovery_changes_nothing_unless_it_is_safe_and_confirmed(self):
+        node, *others = self.begin(Combined())
+        self.assertIn("in use by a running node", self.recover(node, "--yes", check=False).stderr)
+        node.kill()
+        poll_until("a new active controller", self.cluster.controller, LIMIT)
+        self.assert_refused(node, "The quorum is working", "--yes")
+        self.assert_refused(node, "in use by a running node", "--yes", "--from", data(others[0]))
+        self.kill(*others)
+        before = contents(data(node))
+        self.assertIn("What may be lost", self.recover(node, "--dry-run", "--yes").stdout)
+        self.assertEqual(contents(data(node)), before)
+        self.assert_refused(node, "Add --yes")
+        self.assert_refused(node, "belongs to cluster", "--yes", "--cluster-id", "AAAAAAAAAAAAAAAAAAAAAw")
+        self.cluster.cluster_id, own_id = "AAAAAAAAAAAAAAAAAAAAAw", self.cluster.cluster_id
+        shutil.rmtree(data(others[0]))
+        run("storage", "format", "-t", self.cluster.cluster_id, "-c", others[0].config)
+        self.assert_refused(node, f"not to {own_id}", "--yes", "--from", data(others[0]))
+        self.assert_refused(others[0], "contains no cluster metadata", "--yes")
+
+    def test_recovery_refuses_a_corrupt_log_but_accepts_a_torn_last_write(self):
+        node, = self.begin(Cluster(1))
+        node.kill()
+        path = os.path.join(data(node), METADATA, "0" * 20 + ".log")
+        with open(path, "rb") as file:
+            intact = file.read()
+        # The positions are in the first batch's offset and length, in the middle of the log, and in the last batch.
+        for position in 7, 9, len(intact) // 2, len(intact) - 1:
+            with open(path, "wb") as file:
+                file.write(intact[:position] + bytes([intact[position] ^ 0x40]) + intact[position + 1:])
+            self.assert_refused(node, "is corrupt or unreadable", "--yes")
+        with open(path, "wb") as file:
+            file.write(intact[:-3])
+        for _ in range(2):
+            self.assertIn("An incomplete write", self.recover(node, "--yes").stdout)
+        self.serve(node)
+        self.assert_records_are_served()
+
+    def test_a_recovery_that_is_killed_at_any_step_can_be_repeated(self):
+        node, = self.begin(Cluster(1))
+        node.kill()
+        log = os.path.join(data(node), METADATA)
+        before = contents(log)
+        for step in "incomplete-backup", "before-recovery-*", "*.checkpoint.part", "*.checkpoint":
+            known = set(glob.glob(os.path.join(log, step)))
+            process = subprocess.Popen(
+                [BINARY, "storage", "recover-quorum", "-c", node.config, "--yes"], stdout=subprocess.DEVNULL)
+            while process.poll() is None and set(glob.glob(os.path.join(log, step))) <= known:
+                os.sched_yield()
+            process.kill()
+            self.assertIn(process.wait(), (0, -signal.SIGKILL))
+            self.assertLessEqual(before.items(), contents(log).items())
+        self.recover(node, "--yes")
+        self.serve(node)
+        self.assert_records_are_served()
+
+
+class Runbook(Page):
+    ours = test_operations.Operations.ours
+
+    def test_commands_for_controllers_that_lost_their_disks_work(self):
+        self.addCleanup(test_operations.Operations.end_what_pages_started, self)
+        self.up(BASE, "--nodes", "3", directory=os.path.join(self.directory, "martlet-data"))
+        section = [block for block in play("docs/operations/disaster-recovery.md")
+                   if block.heading == "Controllers lost their disks"]
+        self.assertGreater(len(section), 3)
+        for block in section:
+            output = self.shell(f"exec 2>&1\n{self.path}{self.ours(block.script)}", timeout=test_operations.LIMIT)
+            for line in block.output:
+                self.assertRegex(output, test_operations.masked(self.ours(line)), block.script)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

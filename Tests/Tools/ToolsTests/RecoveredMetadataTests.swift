@@ -1,0 +1,96 @@
+import InternalRecords
+import Metadata
+import Model
+import Testing
+import ToolKit
+
+@testable import StorageTools
+
+@Suite("The metadata of a recovered quorum")
+struct RecoveredMetadataTests {
+    private static let topicID = UUID(high: 7, low: 7)
+    private static let end = OffsetAndEpoch(offset: Offset(500), epoch: LeaderEpoch(4))
+
+    /// Returns an image with one partition on brokers 1, 2 and 3, which broker 2 leads.
+    private func image(isr: [Int32], hasELR: Bool = true, leaderEpoch: Int32 = 5) throws
+        -> MetadataImage
+    {
+        var records = BootstrapRecords.records(
+            for: [(FeatureName.metadataVersion, MetadataVersion.defaultForNewCluster.level)]
+                + (hasELR ? [(FeatureName.eligibleLeaderReplicas, 1)] : []))
+        var broker = RegisterBrokerRecord()
+        broker.brokerID = 2
+        broker.fenced = false
+        var topic = TopicRecord()
+        topic.name = "orders"
+        topic.topicID = Self.topicID
+        var partition = PartitionRecord()
+        partition.topicID = Self.topicID
+        partition.partitionID = 0
+        partition.replicas = [1, 2, 3]
+        partition.isr = isr
+        partition.leader = 2
+        partition.leaderEpoch = leaderEpoch
+        partition.partitionEpoch = 9
+        records += [.registerBroker(broker), .topic(topic), .partition(partition)]
+        var image = MetadataImage()
+        for record in records { try image.apply(record) }
+        return image
+    }
+
+    private func recover(_ image: MetadataImage, lost: [Int32] = []) throws -> (
+        metadata: RecoveredMetadata, image: MetadataImage, partition: PartitionImage
+    ) {
+        let metadata = try RecoveredMetadata(
+            from: image, end: Self.end, lostBrokers: Set(lost.map { BrokerID($0) }))
+        var replayed = MetadataImage()
+        for record in metadata.records { try replayed.apply(record) }
+        let partition = try #require(replayed.partition(PartitionKey(TopicID(Self.topicID), 0)))
+        #expect(partition.violation == nil)
+        return (metadata, replayed, partition)
+    }
+
+    @Test func `recovery advances every counter that the lost records may have used`() throws {
+        let (metadata, image, partition) = try recover(try image(isr: [1, 2, 3]))
+        #expect(metadata.snapshotID.offset == Offset(1_000_000_500))
+        #expect(metadata.snapshotID.epoch == LeaderEpoch(100_004))
+        #expect(partition.leaderEpoch == LeaderEpoch(100_005))
+        #expect(partition.partitionEpoch == PartitionEpoch(1_000_009))
+        #expect(image.nextProducerID == ProducerID(1_000_000_000))
+    }
+
+    @Test func `recovery fences all brokers and makes the surviving ISR members eligible`() throws {
+        let (metadata, image, partition) = try recover(try image(isr: [1, 2, 3]), lost: [2])
+        #expect(image.allBrokers.map(\.isFenced) == [true])
+        #expect(partition.leader == nil && partition.isr.isEmpty)
+        #expect(partition.eligibleLeaderReplicas.map(\.rawValue) == [1, 3])
+        #expect(partition.lastKnownELR.map(\.rawValue) == [1])
+        #expect(metadata.unavailablePartitions.isEmpty)
+    }
+
+    @Test func `recovery does not make a replica outside the ISR eligible`() throws {
+        let (metadata, _, partition) = try recover(try image(isr: [2, 3]), lost: [2, 3])
+        #expect(partition.eligibleLeaderReplicas.map(\.rawValue) == [2, 3])
+        #expect(metadata.unavailablePartitions == [TopicPartition("orders", 0)])
+    }
+
+    @Test func `recovery keeps the surviving replicas in the ISR if the cluster has no ELR`() throws
+    {
+        let (_, _, partition) = try recover(
+            try image(isr: [1, 2, 3], hasELR: false), lost: [2, 3])
+        #expect(partition.leader == nil)
+        #expect(partition.isr.map(\.rawValue) == [1])
+    }
+
+    @Test func `a second recovery keeps the eligible replicas of the first recovery`() throws {
+        let first = try recover(try image(isr: [1, 2, 3]), lost: [2])
+        let second = try recover(first.image)
+        #expect(second.partition.eligibleLeaderReplicas == first.partition.eligibleLeaderReplicas)
+        #expect(second.partition.lastKnownELR == first.partition.lastKnownELR)
+    }
+
+    @Test func `recovery fails if a leader epoch is close to its limit`() throws {
+        let image = try image(isr: [1, 2, 3], leaderEpoch: .max - 5)
+        #expect(throws: ToolFailure.self) { try recover(image) }
+    }
+}
