@@ -97,7 +97,7 @@ class Quorum(Cluster):
             flags = []
             if not node.is_broker and not self.static:
                 flags = ["--initial-controllers", voters]
-            run("storage", "format", "-t", self.cluster_id, "-c", node.config, *flags)
+            run("storage", "format", "-t", self.cluster_id, "-c", node.config, "--ignore-formatted", *flags)
 
     def format_new_voter(self, number):
         """Formats a controller's directory without an initial voter set."""

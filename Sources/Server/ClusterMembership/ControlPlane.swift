@@ -376,6 +376,7 @@ extension ControlPlane: QuorumListener {
 
     package func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit?) {
         controller?.leadershipActive(in: term, after: predecessor)
+        controller?.fenceWipedBrokers(quorum.wipedVoters)
         balancer?.controllerActivated()
     }
 }

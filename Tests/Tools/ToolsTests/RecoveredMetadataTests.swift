@@ -1,6 +1,7 @@
 import InternalRecords
 import Metadata
 import Model
+import TestSupport
 import Testing
 import ToolKit
 
@@ -12,12 +13,14 @@ struct RecoveredMetadataTests {
     private static let end = OffsetAndEpoch(offset: Offset(500), epoch: LeaderEpoch(4))
 
     /// Returns an image with one partition on brokers 1, 2 and 3, which broker 2 leads.
-    private func image(isr: [Int32], hasELR: Bool = true, leaderEpoch: Int32 = 5) throws
+    private func makeImage(isr: [Int32], hasELR: Bool = true, leaderEpoch: Int32 = 5) throws
         -> MetadataImage
     {
-        var records = BootstrapRecords.records(
-            for: [(FeatureName.metadataVersion, MetadataVersion.defaultForNewCluster.level)]
-                + (hasELR ? [(FeatureName.eligibleLeaderReplicas, 1)] : []))
+        var levels: [(name: String, level: Int16)] = [
+            (FeatureName.metadataVersion, MetadataVersion.defaultForNewCluster.level)
+        ]
+        if hasELR { levels.append((FeatureName.eligibleLeaderReplicas, 1)) }
+        var records = BootstrapRecords.records(for: levels)
         var broker = RegisterBrokerRecord()
         broker.brokerID = 2
         broker.fenced = false
@@ -51,7 +54,7 @@ struct RecoveredMetadataTests {
     }
 
     @Test func `recovery advances every counter that the lost records may have used`() throws {
-        let (metadata, image, partition) = try recover(try image(isr: [1, 2, 3]))
+        let (metadata, image, partition) = try recover(try makeImage(isr: [1, 2, 3]))
         #expect(metadata.snapshotID.offset == Offset(1_000_000_500))
         #expect(metadata.snapshotID.epoch == LeaderEpoch(100_004))
         #expect(partition.leaderEpoch == LeaderEpoch(100_005))
@@ -59,17 +62,23 @@ struct RecoveredMetadataTests {
         #expect(image.nextProducerID == ProducerID(1_000_000_000))
     }
 
-    @Test func `recovery fences all brokers and makes the surviving ISR members eligible`() throws {
-        let (metadata, image, partition) = try recover(try image(isr: [1, 2, 3]), lost: [2])
-        #expect(image.allBrokers.map(\.isFenced) == [true])
+    @Test func `recovery unregisters lost brokers and keeps the other ISR members eligible`() throws
+    {
+        let (metadata, image, partition) = try recover(try makeImage(isr: [1, 2, 3]), lost: [2])
+        #expect(image.allBrokers.isEmpty)
         #expect(partition.leader == nil && partition.isr.isEmpty)
         #expect(partition.eligibleLeaderReplicas.map(\.rawValue) == [1, 3])
         #expect(partition.lastKnownELR.map(\.rawValue) == [1])
         #expect(metadata.unavailablePartitions.isEmpty)
     }
 
+    @Test func `recovery fences the surviving brokers`() throws {
+        let recovered = try recover(try makeImage(isr: [1, 2, 3]))
+        #expect(recovered.image.broker(2)?.isFenced == true)
+    }
+
     @Test func `recovery does not make a replica outside the ISR eligible`() throws {
-        let (metadata, _, partition) = try recover(try image(isr: [2, 3]), lost: [2, 3])
+        let (metadata, _, partition) = try recover(try makeImage(isr: [2, 3]), lost: [2, 3])
         #expect(partition.eligibleLeaderReplicas.map(\.rawValue) == [2, 3])
         #expect(metadata.unavailablePartitions == [TopicPartition("orders", 0)])
     }
@@ -77,20 +86,20 @@ struct RecoveredMetadataTests {
     @Test func `recovery keeps the surviving replicas in the ISR if the cluster has no ELR`() throws
     {
         let (_, _, partition) = try recover(
-            try image(isr: [1, 2, 3], hasELR: false), lost: [2, 3])
+            try makeImage(isr: [1, 2, 3], hasELR: false), lost: [2, 3])
         #expect(partition.leader == nil)
         #expect(partition.isr.map(\.rawValue) == [1])
     }
 
     @Test func `a second recovery keeps the eligible replicas of the first recovery`() throws {
-        let first = try recover(try image(isr: [1, 2, 3]), lost: [2])
+        let first = try recover(try makeImage(isr: [1, 2, 3]), lost: [2])
         let second = try recover(first.image)
         #expect(second.partition.eligibleLeaderReplicas == first.partition.eligibleLeaderReplicas)
         #expect(second.partition.lastKnownELR == first.partition.lastKnownELR)
     }
 
     @Test func `recovery fails if a leader epoch is close to its limit`() throws {
-        let image = try image(isr: [1, 2, 3], leaderEpoch: .max - 5)
+        let image = try makeImage(isr: [1, 2, 3], leaderEpoch: .max - 5)
         #expect(throws: ToolFailure.self) { try recover(image) }
     }
 }

@@ -16,6 +16,8 @@ struct QuorumOutage {
     var isReported = false
     /// The voters that have responded since the outage began or was last reported.
     var responding: Set<BrokerID> = []
+    /// The voters that have fetched with an empty log during the outage, although this node has a log.
+    var wipedVoters: Set<BrokerID> = []
     private var logged: [String] = []
 
     init(since: Instant) { self.since = since }

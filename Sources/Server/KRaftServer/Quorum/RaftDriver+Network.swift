@@ -171,6 +171,7 @@ extension RaftDriver {
             respond(rejection, .empty)
             return
         }
+        if clusterID == node.clusterID { trackWipedVoters(in: request) }
         let token = makeToken()
         replies[token] = respond
         let wallTime = loop.wallTime

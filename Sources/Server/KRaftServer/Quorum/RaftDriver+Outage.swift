@@ -25,6 +25,20 @@ extension RaftDriver {
         if case .fetch = response, response.error == .none { leaderConfirmed() }
     }
 
+    /// Records whether a Fetch during an outage shows that a voter has lost its disk. A voter that has lost only its
+    /// metadata log fetches as a consumer, and is not recorded.
+    func trackWipedVoters(in request: Raft.Request) {
+        guard outage != nil, case .fetch(let fetch) = request, raft.log.end > .zero,
+            raft.voters[fetch.replica.id] != nil
+        else { return }
+        if fetch.offset == .zero {
+            outage?.wipedVoters.insert(fetch.replica.id)
+        } else if !raft.isLeader {
+            // This node has sent no records, so the voter has its former disk again or has found another leader.
+            outage?.wipedVoters.remove(fetch.replica.id)
+        }
+    }
+
     /// Ends the outage: this node has fetched from a leader, or has committed a record as the leader.
     func leaderConfirmed() {
         guard let ended = outage else { return }

@@ -55,6 +55,8 @@ package final class RaftDriver {
     /// The current quorum outage, or nil while this node has a working quorum leader.
     var outage: QuorumOutage?
     var outageTimer: TimerID?
+    /// The voters that had lost their disks when this node last became the active leader.
+    package private(set) var wipedVoters: [BrokerID] = []
     /// The peers that reported a different cluster ID, each with a message for operators.
     var clusterIDMismatches: [Raft.Peer: String] = [:]
     /// The checksum of the first batch of the log, once that batch is known to be committed.
@@ -310,6 +312,7 @@ package final class RaftDriver {
             deliveredEnd > start
         else { return }
         activeTerm = leadership.term
+        wipedVoters = outage?.wipedVoters.sorted() ?? []
         leaderConfirmed()
         let lost = leaderContact.takeLost().map(PreviousLeaderExit.lost)
         let steppedDown = query { $0.predecessorSteppedDownAt }.map(PreviousLeaderExit.steppedDown)

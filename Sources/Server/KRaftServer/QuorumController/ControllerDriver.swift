@@ -134,6 +134,21 @@ extension ControllerDriver {
         scheduleDeadline()
     }
 
+    /// Fences the brokers of combined nodes that have lost their disks. Call this right after `leadershipActive`.
+    package func fenceWipedBrokers(_ voters: [BrokerID]) {
+        let result = controller.fenceWipedBrokers(voters)
+        guard controller.isActive, !result.records.isEmpty else { return }
+        let names = voters.map { "\($0.rawValue)" }.joined(separator: ",")
+        log.warn("wipedBrokersFenced", ["brokers": names])
+        do throws(ControllerError) {
+            try append(result.records)
+            scheduleDeadline()
+        } catch {
+            // The registrations of these brokers will remove them from the ISRs instead.
+            log.warn("wipedBrokersNotFenced", ["brokers": names, "cause": error.message ?? ""])
+        }
+    }
+
     private func resign(because cause: String) {
         log.info("controllerResigned", ["term": term?.rawValue ?? -1, "cause": cause])
         controller.resign()

@@ -112,6 +112,12 @@ struct QuorumRecoveryPlan {
             "  Node \(node.nodeID.rawValue) becomes the only voter. The other controllers become observers.",
             "  Every node replaces its metadata with this copy, and every partition elects a new leader.",
         ]
+        let unregistered = lostBrokers.filter { source.image.broker($0) != nil }.sorted()
+        if !unregistered.isEmpty {
+            let names = unregistered.map { "\($0.rawValue)" }.joined(separator: ", ")
+            lines.append(
+                "  These brokers count as lost, and leave every ISR until they return: \(names).")
+        }
         if source.voters == nil {
             lines.append("  The static quorum becomes a dynamic quorum (kraft.version 1).")
         }

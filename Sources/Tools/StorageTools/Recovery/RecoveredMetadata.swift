@@ -36,6 +36,11 @@ struct RecoveredMetadata {
             epoch: LeaderEpoch(try Self.increase(end.epoch.rawValue, by: Self.epochIncrease)))
         for record in image.snapshot() {
             switch record {
+            // Lost brokers are unregistered, so that no election waits for them.
+            case .registerBroker(let broker) where lostBrokers.contains(BrokerID(broker.brokerID)):
+                break
+            case .brokerRegistrationChange(let change)
+            where lostBrokers.contains(BrokerID(change.brokerID)): break
             case .registerBroker(var broker):
                 // A broker must prove with a heartbeat that it still exists before it can lead a partition.
                 broker.fenced = true
@@ -83,7 +88,7 @@ struct RecoveredMetadata {
         return partition
     }
 
-    /// Returns `value + step`, and leaves room for ten more such steps.
+    /// Returns `value + step`, provided that ten more such steps would not overflow.
     private static func increase<Value: FixedWidthInteger>(
         _ value: Value, by step: Value
     ) throws(ToolFailure) -> Value {
