@@ -43,6 +43,7 @@ package final class MetadataStore {
     /// The wall-clock time at which the store was opened.
     let openedAt: Timestamp
     package let dataLossMarker: DataLossMarker
+    let newVoterMarker: NewVoterMarker
     /// The disk space reserved for the metadata log.
     package var reserve: DiskReserve?
     /// The writer of the snapshot that is being downloaded from the leader, if any.
@@ -64,6 +65,7 @@ package final class MetadataStore {
         openedAt = now
         let salvage = SalvagePolicy(
             store: SetAsideStore(in: logDirectory, on: fileSystem), repairsSegments: false)
+        newVoterMarker = NewVoterMarker(in: logDirectory, on: fileSystem)
         do throws(LogError) {
             log = try PartitionLog.open(
                 .metadata, topicID: .metadata, in: files.directory, configuration: segments,

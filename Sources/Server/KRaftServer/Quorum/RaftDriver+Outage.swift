@@ -25,6 +25,20 @@ extension RaftDriver {
         if case .fetch = response, response.error == .none { leaderConfirmed() }
     }
 
+    /// Records whether a Fetch during an outage shows that a voter has lost its disk. A voter that has lost only its
+    /// metadata log fetches as a consumer, and is not recorded.
+    func trackWipedVoters(in request: Raft.Request) {
+        guard outage != nil, case .fetch(let fetch) = request, raft.log.end > .zero,
+            raft.voters[fetch.replica.id] != nil
+        else { return }
+        if fetch.offset == .zero {
+            outage?.wipedVoters.insert(fetch.replica.id)
+        } else if !raft.isLeader {
+            // This node has sent no records, so the voter has its former disk again or has found another leader.
+            outage?.wipedVoters.remove(fetch.replica.id)
+        }
+    }
+
     /// Ends the outage: this node has fetched from a leader, or has committed a record as the leader.
     func leaderConfirmed() {
         guard let ended = outage else { return }
@@ -39,11 +53,22 @@ extension RaftDriver {
         }
     }
 
+    /// The reason why this controller takes no part in elections after it started without metadata, and the remedy. Nil
+    /// if the controller is not in that state.
+    private var missingLogDiagnosis: (cause: String, remedy: String)? {
+        if raft.configuration.isController, raft.log.end == .zero, store.dataLossMarker.exists {
+            return QuorumOutage.lostMetadataDiagnosis
+        }
+        return raft.newVoterWait.map(QuorumOutage.diagnosis(of:))
+    }
+
     private func reportOutage() {
         outageTimer = nil
         guard let current = outage, !isStopped else { return }
-        let diagnosis = current.diagnosis(
-            voters: raft.voters.voters.map(\.key.id), own: raft.configuration.id)
+        let diagnosis =
+            missingLogDiagnosis
+            ?? current.diagnosis(
+                voters: raft.voters.voters.map(\.key.id), own: raft.configuration.id)
         node.log.warn(
             "quorumUnavailable",
             [

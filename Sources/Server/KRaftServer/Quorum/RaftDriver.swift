@@ -57,8 +57,12 @@ package final class RaftDriver {
     /// The current quorum outage, or nil while this node has a working quorum leader.
     var outage: QuorumOutage?
     var outageTimer: TimerID?
+    /// The voters that had lost their disks when this node last became the active leader.
+    package private(set) var wipedVoters: [BrokerID] = []
     /// The peers that reported a different cluster ID, each with a message for operators.
     var clusterIDMismatches: [Raft.Peer: String] = [:]
+    /// The checksum of the first batch of the log, once that batch is known to be committed.
+    var knownLogOrigin: UInt32?
     var replies: [Raft.RequestToken: (Raft.Response, SharedBytes) -> Void] = [:]
     private var nextToken: UInt64 = 0
 
@@ -87,7 +91,9 @@ package final class RaftDriver {
         let found = try Self.open(store, configuration.staticVoters)
         raft = Raft(
             configuration: configuration, stored: try store.storedElection(), log: found.shape,
-            hasLostLogData: store.dataLossMarker.exists, now: loop.now, seed: seed)
+            hasLostLogData: store.dataLossMarker.exists,
+            isNewVoter: configuration.isController && store.newVoterMarker.exists, now: loop.now,
+            seed: seed)
         deliveredEnd = found.snapshot?.id.offset ?? .zero
         loadedAtStart = found.snapshot
     }
@@ -310,6 +316,7 @@ package final class RaftDriver {
             deliveredEnd > start
         else { return }
         activeTerm = leadership.term
+        wipedVoters = outage?.wipedVoters.sorted() ?? []
         leaderConfirmed()
         let lost = leaderContact.takeLost().map(PreviousLeaderExit.lost)
         let steppedDown = query { $0.predecessorSteppedDownAt }.map(PreviousLeaderExit.steppedDown)

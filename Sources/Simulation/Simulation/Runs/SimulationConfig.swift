@@ -38,6 +38,7 @@ public struct SimulationConfig: Equatable, Sendable {
         case .shares: ShareGroupScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .restores: RestoredDiskScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .slow: SlowClusterScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .wipedVoters: WipedVotersScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .balancer: BalancerScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .streams: ConsumerGroupScenario(seed: seed, .streams, recordsTimeline: recordsTimeline)
         }

@@ -11,7 +11,7 @@ public struct SimulatorOptions: Equatable, Sendable {
 
     public static let usage = """
         usage: simulate [SEED | FIRST-LAST | regressions] [--faults | --groups | --transactions |
-                        --shares | --streams | --restores | --slow | --balancer] [--timeline]
+                        --shares | --streams | --restores | --slow | --wiped | --balancer] [--timeline]
                         [--twice] [--until-failure] [--nodes N] [--seconds N]
 
         Runs the given seeds (default: 1-200) and prints one line for each. `regressions` selects
@@ -28,6 +28,7 @@ public struct SimulatorOptions: Equatable, Sendable {
         --streams    streams groups
         --restores   brokers return from old snapshots, are cloned or have duplicate IDs
         --slow       all disks or all links are slow at once, and the cluster must stay available
+        --wiped      a majority of the voters is wiped and formatted again
         --balancer   self-balancing while brokers join and die and controllers fail over
         --timeline   print every event
         --twice      run each seed twice and check that the traces match
@@ -56,7 +57,7 @@ public struct SimulatorOptions: Equatable, Sendable {
                 }
                 size.faultTime = .seconds(count)
             case "--faults", "--groups", "--transactions", "--shares", "--streams", "--slow",
-                "--balancer", "--restores":
+                "--wiped", "--balancer", "--restores":
                 kind = SimulationKind(rawValue: argument)
             case "--until-failure": stopsAtFailure = true
             case "regressions": wantsRegressions = true
