@@ -24,6 +24,7 @@ CHANGES = [
     ("topics/create", {"name": "t"}, None), ("records/produce", {"topic": "t"}, None),
     ("cluster/elect-preferred", {}, "elect"), ("topics/configure", {"name": "t"}, "t"),
     ("topics/add-partitions", {"name": "t"}, "t"), ("topics/delete", {"name": "t"}, "t"),
+    ("topics/undelete", {"name": "t"}, None), ("topics/purge", {"name": "t"}, "t"),
     ("groups/reset", {"id": "g"}, "g"), ("groups/delete", {"id": "g"}, "g"), ("transactions/abort", {"id": "x"}, "x"),
     ("acls/create", ACL, "User:x"), ("acls/delete", ACL, "User:x"), ("users/set", {"name": "u"}, "u"),
     ("users/delete", {"name": "u"}, "u"), ("quotas/set", {}, "quota"), ("reassignments/start", {"topic": "t"}, "t"),

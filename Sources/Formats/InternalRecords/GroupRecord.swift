@@ -5,6 +5,8 @@ public import Wire
 /// A group coordinator record in `__consumer_offsets`. A nil value is a tombstone.
 public enum GroupRecord: Equatable, Sendable {
     case offset(OffsetCommitKey, OffsetCommitValue?)
+    /// A committed offset of a deleted topic, which is retained until the topic is undeleted or purged (decision 0156).
+    case retainedOffset(RetainedOffsetKey, OffsetCommitValue?)
     case classicGroup(GroupMetadataKey, GroupMetadataValue?)
     case consumerGroup(ConsumerGroupMetadataKey, ConsumerGroupMetadataValue?)
     /// The partition metadata of a consumer group's subscribed topics. Only brokers before Kafka 4.1 write this record.
@@ -31,6 +33,9 @@ extension GroupRecord {
         // Brokers before 0.9 wrote type 0, which has the same fields as type 1.
         case 0, 1:
             self = .offset(
+                try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
+        case RetainedOffsetKey.typeID:
+            self = .retainedOffset(
                 try .init(from: &reader, version: 0), try CoordinatorRecordFraming.read(value))
         case 2:
             self = .classicGroup(
@@ -76,6 +81,8 @@ extension GroupRecord {
             return try (
                 CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, version)
             )
+        case .retainedOffset(let key, let value):
+            return try (key.framed(), CoordinatorRecordFraming.value(value, 4))
         case .classicGroup(let key, let value):
             return try (CoordinatorRecordFraming.key(key), CoordinatorRecordFraming.value(value, 3))
         case .consumerGroup(let key, let value):
@@ -101,6 +108,7 @@ extension GroupRecord {
     public var groupID: Identifier {
         switch self {
         case .offset(let key, _): key.group
+        case .retainedOffset(let key, _): key.group
         case .classicGroup(let key, _): key.group
         case .consumerGroup(let key, _): key.groupID
         case .consumerTopics(let key, _): key.groupID

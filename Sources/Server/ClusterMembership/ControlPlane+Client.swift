@@ -10,6 +10,10 @@ extension ControlPlane: ControlPlaneClient {
         directoryAssignments.assign(key, to: directory)
     }
 
+    package func reportCommit(of producer: ProducerID, inDeletedTopic topic: TopicID) {
+        deletedTopics.reportCommit(of: producer, in: topic)
+    }
+
     package func requestCheckpoints() { checkpointsRequested?() }
 
     package func fail(_ message: String) { failed?(message) }

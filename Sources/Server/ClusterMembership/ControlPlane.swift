@@ -35,6 +35,7 @@ package final class ControlPlane {
     let alterPartitionManager: AlterPartitionManager
     package let producerIDs: ProducerIDManager
     let directoryAssignments: DirectoryAssignmentsManager
+    let deletedTopics: DeletedTopicManager
     package let topicCreation: AutoTopicCreationManager
     package let barrier: MetadataBarrier
     package let forwarder: ForwardingManager
@@ -90,6 +91,9 @@ package final class ControlPlane {
         alterPartitionManager = AlterPartitionManager(node: node, channel: channel, shards: shards)
         producerIDs = ProducerIDManager(node: node, channel: channel)
         directoryAssignments = DirectoryAssignmentsManager(node: node, channel: channel)
+        deletedTopics = DeletedTopicManager(
+            node: node, channel: channel, shards: shards, storage: storage
+        ) { publisher.appliedOffset }
         topicCreation = AutoTopicCreationManager(node: node, channel: channel)
         barrier = MetadataBarrier(
             loop: loop, logEndOffset: { [weak quorum] in quorum?.raft.log.end ?? .zero },
@@ -113,6 +117,7 @@ package final class ControlPlane {
             self?.lifecycle?.appliedOffsetAdvanced()
             self?.barrier.release()
         }
+        publisher.published = { [weak self] in self?.deletedTopics.metadataPublished($0) }
         if let lifecycle { attachLifecycleManager(lifecycle) }
         quorum.start()
         snapshots.start()
@@ -169,6 +174,7 @@ package final class ControlPlane {
         }
         producerIDs.brokerEpoch = epoch
         directoryAssignments.brokerEpoch = epoch
+        deletedTopics.brokerEpoch = epoch
         publisher.registered(at: epoch)
         for shard in shards { shard.post { $0.brokerRegistered(at: epoch) } }
     }
@@ -300,6 +306,7 @@ package final class ControlPlane {
     private func resignAndStop(_ done: @escaping () -> Void) {
         lifecycle?.stop()
         controllerRegistration?.stop()
+        deletedTopics.stop()
         quorum.handle { raft, now, effects in raft.shutDown(now: now, &effects) }
         var isDone = false
         let finish = { [weak self] in

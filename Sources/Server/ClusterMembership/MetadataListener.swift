@@ -1,3 +1,4 @@
+package import LogManager
 package import Metadata
 package import Model
 package import Replication
@@ -12,6 +13,10 @@ package protocol MetadataListener: AnyObject, SendableMetatype {
     func replaceImage(with image: MetadataImage)
     /// Notifies the shard that the next metadata image is a full reload from a snapshot.
     func snapshotLoaded()
+    /// Advances the restores of undeleted topics. Returns the shard's metadata image and the progress of its restores.
+    ///
+    /// - Parameter appliedByAll: The metadata offset that all shards have applied.
+    func advanceRestores(appliedByAll: Offset) -> (MetadataImage, RestoreProgress)
     /// Installs a new authorizer.
     func updateAuthorizer(_ authorizer: Authorizer)
     /// Installs new SCRAM credentials.

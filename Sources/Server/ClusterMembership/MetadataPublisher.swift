@@ -37,6 +37,8 @@ package final class MetadataPublisher {
     }
     /// Called when `appliedOffset` advances.
     var appliedOffsetAdvanced: (() -> Void)?
+    /// Called after a metadata update has been posted to the shards.
+    var published: ((MetadataDelta) -> Void)?
     private let lastOffset: Gauge
     private let lastTimestamp: Gauge
     private let failures: Counter
@@ -195,6 +197,7 @@ package final class MetadataPublisher {
             }
         }
         LeaderChangeListener(node: node, shards: shards).metadataPublished(image, delta)
+        published?(delta)
     }
 
     /// Publishes ACLs independently of the image, because a combined node serves controller requests before its broker

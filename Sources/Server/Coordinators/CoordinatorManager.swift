@@ -95,7 +95,16 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
     package func metadataChanged(_ image: MetadataImage, _ delta: MetadataDelta) {
         var deleted: [TopicID: Identifier] = [:]
         delta.deletedTopics.forEach { id, topic in deleted[id] = topic.name }
-        removeOffsets(inTopics: deleted)
+        let changed = delta.changedDeletedTopics
+        if !changed.isEmpty {
+            let ids = Dictionary(deleted.map { ($0.value, $0.key) }) { first, _ in first }
+            for coordinator in coordinatorsInOrder {
+                coordinator.updateRetainedOffsets(deleted: ids)
+            }
+            for coordinator in transactions.inOrder { coordinator.abortTransactions(in: changed) }
+        }
+        // A topic that was deleted and undeleted within this update keeps its offsets.
+        removeOffsets(inTopics: deleted.filter { image.topic($0.key) == nil })
         if !deleted.isEmpty { shareState.partitionsDeleted() }
         if delta.features.contains(FeatureName.transactionVersion) {
             transactions.settingsChanged()

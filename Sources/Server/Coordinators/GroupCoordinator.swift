@@ -78,7 +78,22 @@ package final class GroupCoordinator: Coordinator {
             ])
         stateMachine.image = context.image
         perform(stateMachine.loaded(now: context.loop.now, time: context.loop.wallTime))
+        updateRetainedOffsets()
         metadataChanged(context.image, topics: nil)
+    }
+
+    /// Retains the offsets of deleted topics, and restores the offsets of undeleted topics.
+    ///
+    /// - Parameter deleted: The IDs of the topics that the latest metadata update has deleted, by name.
+    func updateRetainedOffsets(deleted: [Identifier: TopicID] = [:]) {
+        let image = context.image
+        handle { stateMachine, now, time in
+            stateMachine.retainOffsets(
+                ofDeletedTopicsIn: image, deleted: deleted, now: now, time: time)
+        }
+        handle { stateMachine, now, time in
+            stateMachine.restoreOffsets(in: image, now: now, time: time)
+        }
     }
 
     /// Fails all pending requests with NOT_COORDINATOR after leadership is lost.

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Configuration
 package import Coordination
 internal import InternalRecords
+internal import Metadata
 package import Model
 internal import Ports
 internal import Records
@@ -73,6 +74,22 @@ package final class TransactionCoordinator: Coordinator {
                 "took": took,
             ])
         perform(stateMachine.loaded(now: context.loop.now, time: context.loop.wallTime))
+        abortTransactions(in: context.image.deletedTopicIDs)
+    }
+
+    /// Aborts the transactions that have been open since before one of these topics was deleted, if that topic is being
+    /// undeleted or has been undeleted.
+    func abortTransactions(in deletedTopics: [TopicID]) {
+        for id in deletedTopics
+        where runtime.isActive && stateMachine.counts[.ongoing, default: 0] > 0 {
+            guard let topic = context.image.deletedTopic(id), let restore = topic.restore,
+                restore.phase != .failed, let layout = topic.layout()
+            else { continue }
+            perform(
+                stateMachine.abortTransactions(
+                    writingTo: topic.name, deletedAt: Timestamp(layout.deletedAtMs),
+                    time: context.loop.wallTime))
+        }
     }
 
     /// Fails all pending requests with NOT_COORDINATOR after leadership is lost.

@@ -18,6 +18,9 @@ final class TransactionMarkerSender {
     static let backoffMax = Duration.seconds(1)
     /// The number of attempts after which an unknown partition counts as deleted. Local metadata may be stale.
     static let unknownPartitionAttemptsMax = 5
+    /// The number of attempts after which a commit in a deleted topic completes even if the controller has not
+    /// recorded it.
+    static let unrecordedCommitAttemptsMax = 15
 
     /// The markers to write for one transaction, on behalf of one coordinator epoch.
     private final class PendingTransaction {
@@ -71,7 +74,8 @@ final class TransactionMarkerSender {
         for marker in markers where marker.transaction.isCurrent {
             let place = marker.partition
             let topic = context.image.topic(named: place.topic)
-            if topic?.partition(place.partition) == nil,
+            let isRecorded = topic != nil || recordCommitInDeletedTopic(marker)
+            if topic?.partition(place.partition) == nil, isRecorded,
                 marker.attempts >= Self.unknownPartitionAttemptsMax
             {
                 deleted.append(marker)
@@ -85,6 +89,19 @@ final class TransactionMarkerSender {
         if !deleted.isEmpty { reportWritten(deleted) }
         retry(later, because: .leaderNotAvailable)
         for leader in leaders.sorted() { flush(leader) }
+    }
+
+    /// Asks the controller to record a commit marker whose topic is deleted, so that an undeletion can write the marker
+    /// (decision 0156). Returns false while the marker must wait for that record.
+    private func recordCommitInDeletedTopic(_ marker: Marker) -> Bool {
+        let order = marker.transaction.order
+        guard order.isCommit, marker.attempts < Self.unrecordedCommitAttemptsMax,
+            let topic = context.image.latestDeletedTopic(named: marker.partition.topic),
+            !topic.hasCommit(of: order.producerID)
+        else { return true }
+        let (producer, id) = (order.producerID, topic.id)
+        context.controlPlane?.run { $0.reportCommit(of: producer, inDeletedTopic: id) }
+        return false
     }
 
     private func flush(_ leader: BrokerID) {

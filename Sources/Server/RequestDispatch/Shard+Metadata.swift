@@ -1,5 +1,6 @@
 internal import ClusterMembership
 internal import Coordinators
+package import LogManager
 package import Metadata
 package import Model
 internal import Replicas
@@ -29,6 +30,7 @@ extension Shard: MetadataListener {
             context.node.clientTelemetry.reloadSubscriptions(from: next)
         }
         if context.servesDeadLetterQueues != usedDeadLetterQueues { shares.settingsChanged() }
+        replicaManager.deletedLogs.metadataChanged(isReload: placement.mustReconcile)
         if placement.mustReconcile {
             brokerSettingsChanged()
             placement.reconcile()
@@ -92,6 +94,10 @@ extension Shard: MetadataListener {
     package func replaceImage(with image: MetadataImage) { context.image = image }
 
     package func snapshotLoaded() { replicaManager.placement.mustReconcile = true }
+
+    package func advanceRestores(appliedByAll: Offset) -> (MetadataImage, RestoreProgress) {
+        (context.image, replicaManager.deletedLogs.advance(appliedByAll: appliedByAll))
+    }
 
     package func updateAuthorizer(_ authorizer: Authorizer) {
         context.authorizer = authorizer

@@ -118,6 +118,7 @@ extension Controller {
         if draft.image.topicID(named: name) != nil {
             throw ControllerError(.topicAlreadyExists, "Topic '\(name)' already exists.")
         }
+        guard image.deletedTopic(restoringAs: name) == nil else { throw Self.nameIsReserved(name) }
         guard let collision = names.collision(of: name, in: image) else { return }
         throw ControllerError(
             .invalidTopicException,

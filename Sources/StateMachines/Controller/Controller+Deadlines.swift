@@ -16,6 +16,12 @@ extension Controller {
         case electedUncleanly(elections: Int)
         /// Expired delegation tokens were removed.
         case tokensExpired(count: Int)
+        /// The retention of deleted topics ended, so the brokers release their logs.
+        case deletedTopicsExpired(count: Int)
+        /// A deleted topic was restored.
+        case undeleted(Identifier, newName: Identifier)
+        /// An undeletion failed, and the topic is still deleted.
+        case undeletionFailed(Identifier, cause: String)
         /// A no-op record was written because the log was idle (KIP-835).
         case noOp
     }
@@ -32,7 +38,7 @@ extension Controller {
     /// Runs one timer task that is due. The driver must append and apply the returned records. It then calls this
     /// method again until `nextDeadline` is in the future, because brokers are fenced one at a time.
     ///
-    /// - Parameter date: The wall-clock time, used for token expiry.
+    /// - Parameter date: The wall-clock time, used for the expiry of tokens and of deleted topics.
     public mutating func deadlineReached(
         now: Instant, date: Timestamp
     ) -> ControllerResult<TimerTaskOutcome> {
@@ -45,6 +51,9 @@ extension Controller {
         if let due = active?.timers.balance, due <= now { return electPreferredLeaders(now: now) }
         if let due = active?.timers.tokens, due <= now {
             return removeExpiredTokens(now: now, date: date)
+        }
+        if let due = active?.timers.deletedTopics, due <= now {
+            return checkDeletedTopics(now: now, date: date)
         }
         if let due = active?.timers.noOp, due <= now {
             active?.timers.recordsWritten(at: now, settings)

@@ -29,13 +29,16 @@ public struct TopicDeletionResult: Sendable {
 }
 
 extension Controller {
-    /// Handles DeleteTopics. Each topic succeeds or fails independently.
+    /// Handles DeleteTopics. Each topic succeeds or fails independently. A deleted topic is retained, so that it can be
+    /// undeleted.
     ///
     /// - Parameters:
+    ///   - date: The wall-clock time, at which the retention of the deleted topics starts.
     ///   - isAllowed: Returns whether the client is authorized to delete the named topic.
     ///   - isWithinQuota: Returns whether the client's mutation quota allows deleting that many partitions (KIP-599).
     public func deleteTopics(
-        _ topics: [TopicSelector], isAllowed: (Identifier) -> Bool = { _ in true },
+        _ topics: [TopicSelector], at date: Timestamp,
+        isAllowed: (Identifier) -> Bool = { _ in true },
         isWithinQuota: (Int) -> Bool = { _ in true }
     ) throws(ControllerError) -> ControllerResult<[TopicDeletionResult]> {
         guard broker.flag("delete.topic.enable") else {
@@ -45,10 +48,14 @@ extension Controller {
         // Detect duplicates by id, because a request may refer to one topic both by name and by id.
         let duplicates = DuplicateDetector(topics.compactMap { topic($0)?.id })
         var results: [TopicDeletionResult] = []
+        var remainingBytes = Self.retainedBytesPerRequestMax
         for reference in topics {
             results.append(
                 authorizationFailure(of: reference, isAllowed)
-                    ?? delete(reference, duplicates, isWithinQuota, in: &draft))
+                    ?? delete(reference, duplicates, isWithinQuota, in: &draft) {
+                        (topic, draft) throws(ControllerError) in
+                        try retain(topic, at: date, remainingBytes: &remainingBytes, in: &draft)
+                    })
         }
         return ControllerResult(draft.records, results)
     }
@@ -77,7 +84,8 @@ extension Controller {
 
     private func delete(
         _ reference: TopicSelector, _ duplicates: DuplicateDetector<TopicID>,
-        _ isWithinQuota: (Int) -> Bool, in draft: inout MetadataDraft
+        _ isWithinQuota: (Int) -> Bool, in draft: inout MetadataDraft,
+        retain: (TopicImage, inout MetadataDraft) throws(ControllerError) -> Void
     ) -> TopicDeletionResult {
         guard let found = topic(reference) else {
             switch reference {
@@ -95,8 +103,21 @@ extension Controller {
                 error: ControllerError(
                     .invalidRequest, "The request lists the topic more than once."))
         }
+        guard !image.isProtectedFromDeletion(found.name) else {
+            return TopicDeletionResult(
+                name: found.name, id: found.id,
+                error: ControllerError(
+                    .policyViolation,
+                    "Topic '\(found.name)' is protected from deletion. To delete it, first set "
+                        + "deletion.protection.enable=false on the topic."))
+        }
         guard isWithinQuota(found.partitionCount) else {
             return TopicDeletionResult(name: found.name, id: found.id, error: Self.quotaExceeded)
+        }
+        do throws(ControllerError) {
+            try retain(found, &draft)
+        } catch {
+            return TopicDeletionResult(name: found.name, id: found.id, error: error)
         }
         var record = RemoveTopicRecord()
         record.topicID = found.id.uuid

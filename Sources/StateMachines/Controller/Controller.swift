@@ -117,6 +117,7 @@ extension Controller {
         active = ActiveState(
             term: term, timers: ControllerTimers(settings, now: now),
             balancer: BalancerSession(now: now))
+        if image.hasDeletedTopics { active?.timers.deletedTopics = now }
         for registration in image.allBrokers {
             // A broker fenced by an earlier controller, at any offset so far, may not have replayed its fencing yet.
             trackRegistration(registration, at: image.position.lastOffset, now: now)
@@ -171,6 +172,8 @@ extension Controller {
                 active?.balancer.brokerChanged(id, isOnline: false, now: now)
             }
         case .config(let resource) where resource.kind == .broker: refreshSettings()
+        case .config(let resource) where resource.kind == .deletedTopic:
+            active?.timers.deletedTopics = now
         default: break
         }
     }

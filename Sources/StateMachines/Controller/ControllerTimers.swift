@@ -10,6 +10,8 @@ struct ControllerTimers: Sendable {
     var unclean: Instant
     /// When the next scan for expired delegation tokens is due, or nil if tokens are disabled.
     var tokens: Instant?
+    /// When the next check of the deleted topics is due, or nil if no deleted topic is retained.
+    var deletedTopics: Instant?
 
     init(_ settings: ControllerSettings, now: Instant) {
         noOp = settings.noOpInterval.map { now + $0 }
@@ -25,5 +27,7 @@ struct ControllerTimers: Sendable {
     }
 
     /// The earliest deadline of any periodic task.
-    var next: Instant { [noOp, balance, unclean, tokens].compactMap { $0 }.min() ?? unclean }
+    var next: Instant {
+        [noOp, balance, unclean, tokens, deletedTopics].compactMap { $0 }.min() ?? unclean
+    }
 }

@@ -33,7 +33,8 @@ extension GroupCoordinatorShard {
                 shard.deleteShareGroup(found, ticket, &context)
                 return
             }
-            var records = shard.offsets.tombstones(of: group)
+            var records =
+                shard.offsets.tombstones(of: group) + shard.retainedOffsets.tombstones(of: group)
             if let found = shard.classic[group] { records.append(found.tombstone) }
             records += shard.consumers.tombstones(of: group) + shard.streams.tombstones(of: group)
             let last = records.suffix(Self.recordsPerBatch(of: group))

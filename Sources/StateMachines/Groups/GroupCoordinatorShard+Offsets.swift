@@ -91,7 +91,9 @@ extension GroupCoordinatorShard {
     public func offset(
         of group: Identifier, _ topic: Identifier, _ topicID: TopicID?, _ partition: Int32
     ) -> CommittedOffset? {
-        guard let found = offsets.offset(of: group, topic, partition) else { return nil }
+        guard let found = offsets.offset(of: group, topic, partition) else {
+            return offsetAwaitingRestore(of: group, topic, partition)
+        }
         if let topicID, found.topicID != .zero, found.topicID != topicID { return nil }
         return found
     }

@@ -25,6 +25,8 @@ public struct GroupCoordinatorShard: Sendable {
     /// The latest metadata image that the driver provided. Subscriptions are resolved against it.
     public var image = MetadataImage()
     var offsets = OffsetTable()
+    /// The committed offsets of deleted topics that can still be undeleted.
+    var retainedOffsets = RetainedOffsetTable()
     private var histories: [Identifier: RebalanceHistory] = [:]
     var random: PRNG
     private var deadlines = DeadlineQueue<GroupTimer>()
@@ -72,6 +74,7 @@ public struct GroupCoordinatorShard: Sendable {
         switch record {
         case .offset(let key, let value):
             offsets.replay(key, value, in: transaction)
+        case .retainedOffset(let key, let value): retainedOffsets.replay(key, value)
         case .classicGroup(let key, let value):
             // An in-memory classic group is newer than its record, so replay only deletes a group or creates one that
             // was downgraded from a consumer group.

@@ -20,6 +20,9 @@ public struct ConfigResourceKind: Hashable, Sendable, RawRepresentable {
     public let rawValue: Int8
     public init(rawValue: Int8) { self.rawValue = rawValue }
 
+    /// The state of a deleted topic (`DeletedTopic`). The code is Kafka's UNKNOWN type, which no request can read or
+    /// write, and whose records Kafka skips or stores without acting on them.
+    public static let deletedTopic = ConfigResourceKind(rawValue: 0)
     public static let topic = ConfigResourceKind(rawValue: 2)
     public static let broker = ConfigResourceKind(rawValue: 4)
     public static let brokerLogger = ConfigResourceKind(rawValue: 8)

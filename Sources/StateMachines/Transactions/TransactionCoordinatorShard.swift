@@ -195,6 +195,19 @@ public struct TransactionCoordinatorShard: Sendable {
         }
     }
 
+    /// Aborts the ongoing transactions that had written to `topic` when it was deleted, and fences their producers. The
+    /// restored topic aborts the records of these transactions, so the transactions must not commit (decision 0156).
+    public func abortTransactions(
+        writingTo topic: Identifier, deletedAt: Timestamp, time: Timestamp
+    ) -> [TransactionEffect] {
+        ongoing.sorted().compactMap { id in
+            guard let transaction = transactions[id], transaction.startedAt <= deletedAt,
+                transaction.partitions.contains(where: { $0.topic == topic })
+            else { return nil }
+            return write(id, transaction.abortingAndFencingProducer(time))
+        }
+    }
+
     /// Deletes expired transactional IDs, at most `expiredIDsPerWriteMax` per call.
     private mutating func deleteExpiredIDs(_ time: Timestamp) -> [TransactionEffect] {
         func isExpired(_ transaction: TransactionMetadata) -> Bool {

@@ -49,7 +49,7 @@ struct SettingsTests {
 
     @Test func `the settings tables have as many entries as Kafka defines`() {
         #expect(Settings.broker.count >= 378)
-        #expect(Settings.topic.count == 42)
+        #expect(Settings.topic.count == 43)
         #expect(Settings.group.count == 27)
         #expect(Settings.clientMetrics.count == 3)
     }

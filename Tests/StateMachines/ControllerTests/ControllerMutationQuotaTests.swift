@@ -47,12 +47,12 @@ struct MutationQuotaTests {
                 isWithinQuota: quota.allows))
         #expect(grown.map { code(of: $0.outcome) } == [.none, .none])
         let deleted = cluster.applyResult(
-            try cluster.controller.deleteTopics([.name("c")], isWithinQuota: quota.allows))
+            try cluster.controller.deleteTopics([.name("c")], at: 0, isWithinQuota: quota.allows))
         #expect(deleted.map(\.error?.code) == [.throttlingQuotaExceeded])
         quota.left = 1
         let later = cluster.applyResult(
             try cluster.controller.deleteTopics(
-                [.name("c"), .name("a")], isWithinQuota: quota.allows))
+                [.name("c"), .name("a")], at: 0, isWithinQuota: quota.allows))
         #expect(later.map(\.error?.code) == [nil, .throttlingQuotaExceeded])
         #expect(cluster.image.topicCount == 2)
     }

@@ -143,7 +143,7 @@ struct TopicTests {
         let unknown = TopicID(UUID(high: 7, low: 7))
         let results = cluster.applyResult(
             try cluster.controller.deleteTopics(
-                [.id(a), .name("b"), .name("c"), .id(unknown)]))
+                [.id(a), .name("b"), .name("c"), .id(unknown)], at: 0))
         #expect(
             results.map { $0.error?.code } == [nil, nil, .unknownTopicOrPartition, .unknownTopicId])
         #expect(results[0].name == "a" && results[3].name == nil)
@@ -157,16 +157,16 @@ struct TopicTests {
         var cluster = ControllerFixture()
         try cluster.start([1])
         let a = try cluster.create("a", [[1]])
-        let twice = try cluster.controller.deleteTopics([.name("a"), .name("a")])
+        let twice = try cluster.controller.deleteTopics([.name("a"), .name("a")], at: 0)
         #expect(
             twice.records.isEmpty && twice.response.allSatisfy { $0.error?.code == .invalidRequest }
         )
-        let both = try cluster.controller.deleteTopics([.name("a"), .id(a)])
+        let both = try cluster.controller.deleteTopics([.name("a"), .id(a)], at: 0)
         #expect(both.records.isEmpty)
         #expect(both.response.map { $0.error?.code } == [.invalidRequest, .invalidRequest])
         var locked = ControllerFixture(fileSettings: ["delete.topic.enable": "false"])
         #expect(
-            rejection { locked.applyResult(try locked.controller.deleteTopics([])) }
+            rejection { locked.applyResult(try locked.controller.deleteTopics([], at: 0)) }
                 == .topicDeletionDisabled)
     }
 

@@ -72,6 +72,7 @@ struct Route: Sendable {
         get("broker") { try await $0.broker() }
         get("catch-up") { try await $0.catchUp() }
         get("topics") { try await $0.topics() }
+        get("deleted-topics") { try await $0.deletedTopics() }
         get("topic") { try await $0.topic() }
         router.add("GET", "/api/records", Route(effect: .scan) { try await $0.records() })
         router.add("GET", "/api/records/export", Route(effect: .export) { try await $0.export() })
@@ -117,6 +118,8 @@ struct Route: Sendable {
         post("topics/configure", .confirming("name")) { try await $0.configureTopic() }
         post("topics/add-partitions", .confirming("name")) { try await $0.addPartitions() }
         post("topics/delete", .confirming("name")) { try await $0.deleteTopic() }
+        post("topics/undelete", .write) { try await $0.undeleteTopic() }
+        post("topics/purge", .confirming("name")) { try await $0.purgeDeletedTopic() }
         post("groups/reset", .confirming("id")) { try await $0.resetOffsets() }
         post("groups/delete", .confirming("id")) { try await $0.deleteGroup() }
         post("transactions/abort", .confirming("id")) { try await $0.abortTransaction() }

@@ -36,6 +36,10 @@ extension Settings {
                 "controlled.shutdown.enable", true,
                 "Whether a broker transfers partition leadership before it shuts down."),
             .boolean("delete.topic.enable", true, "Whether topics may be deleted."),
+            .long(
+                "deleted.topic.retention.ms", 86_400_000, valid: .atLeast(0), update: .clusterWide,
+                "Martlet only. How long a deleted topic can be undeleted, or 0 to delete topics "
+                    + "permanently. The active controller's value applies."),
             .list(
                 "early.start.listeners", nil,
                 "Listeners that start before the authorizer is ready. Defaults to the controller "

@@ -30,12 +30,16 @@ extension Settings {
                 broker: "log.cleaner.delete.retention.ms",
                 "How long a compacted log retains tombstones."),
             .boolean(
+                "deletion.protection.enable", false,
+                "Martlet only. Whether the topic rejects DeleteTopics and DeleteRecords requests."),
+            .boolean(
                 "errors.deadletterqueue.group.enable", false,
                 "Whether share groups may use the topic as a dead-letter queue."),
             .long(
                 "file.delete.delay.ms", 60_000, valid: .atLeast(0),
                 broker: "log.segment.delete.delay.ms",
-                "Delay between renaming a file to .deleted and removing it."),
+                "Delay between renaming a file to .deleted and removing it. A topic that sets this "
+                    + "value cannot be undeleted."),
             .boolean(
                 "flush.before.ack", true, broker: "log.flush.before.ack",
                 "Martlet only. Whether an acks=all request is acknowledged only after every "

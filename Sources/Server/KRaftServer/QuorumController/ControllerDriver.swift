@@ -404,6 +404,11 @@ extension ControllerDriver {
         case .electedUncleanly(let elections):
             log.warn("uncleanElections", ["elections": elections])
         case .tokensExpired(let count): log.info("tokensExpired", ["count": count])
+        case .deletedTopicsExpired(let count): log.info("deletedTopicsExpired", ["count": count])
+        case .undeleted(let name, let newName):
+            log.info("topicUndeleted", ["topic": name, "newName": newName])
+        case .undeletionFailed(let name, let cause):
+            log.warn("undeletionFailed", ["topic": name, "cause": cause])
         }
     }
 }

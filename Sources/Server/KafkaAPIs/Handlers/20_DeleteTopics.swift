@@ -1,8 +1,12 @@
+internal import Bytes
 internal import Controller
+internal import InternalRecords
 internal import KRaftServer
 internal import Model
+internal import Ports
 internal import RequestDispatch
 internal import ServerCore
+internal import Wire
 internal import WireMessages
 
 /// The handler for DeleteTopics (v1 to v6, KIP-4). It runs on the active controller, which also authorizes each topic
@@ -11,6 +15,8 @@ internal import WireMessages
 /// - v3: returns TOPIC_DELETION_DISABLED instead of INVALID_REQUEST if deletion is disabled.
 /// - v5: returns THROTTLING_QUOTA_EXCEEDED if the client exceeds its mutation quota (KIP-599).
 /// - v6: can identify topics by ID (KIP-516).
+///
+/// A request with a `DeletedTopicsCommand` in a tagged field deletes nothing and goes to `DeletedTopicsHandler`.
 enum DeleteTopicsHandler {
     @Sendable static func handler(
         for scope: RequestScope
@@ -18,7 +24,24 @@ enum DeleteTopicsHandler {
         let (access, context, node) = (scope.access, scope.context, scope.shard.context.node)
         return { request, version, driver, completion in
             let quota = ControllerMutationQuota(of: context, node, driver, strictFrom: 5)
-            handle(request, version: version, driver, access, quota, completion: completion)
+            func respond(_ result: DeletedTopicsResult) {
+                var response = DeleteTopicsResponse()
+                response.throttleTimeMs = quota.throttleTimeMs
+                response.unknownTaggedFields = [result.field()]
+                completion(response)
+            }
+            do throws(DecodeError) {
+                guard let command = try DeletedTopicsCommand(in: request.unknownTaggedFields) else {
+                    return handle(
+                        request, version: version, driver, access, quota, completion: completion)
+                }
+                DeletedTopicsHandler.handle(command, driver, access, quota, completion: respond)
+            } catch {
+                respond(
+                    DeletedTopicsResult(
+                        code: ErrorCode.invalidRequest.rawValue,
+                        message: "The command is malformed: \(error)."))
+            }
         }
     }
 
@@ -37,7 +60,7 @@ enum DeleteTopicsHandler {
             onTimeout: { results, error in results.map { $0.replacingSuccess(with: error) } }
         ) { controller, _ throws(ControllerError) in
             try controller.deleteTopics(
-                selectors,
+                selectors, at: driver.loop.wallTime,
                 isAllowed: {
                     access?.authorize(.delete, .topic, $0) != false && access.canSee(.topic, $0)
                 },

@@ -10,7 +10,8 @@ internal import ServerCore
 internal import WireMessages
 
 /// The handler for DeleteRecords (v0 to v2), which advances the log start offset of partitions (KIP-107). It responds
-/// when all live replicas have advanced theirs or when the request times out.
+/// when all live replicas have advanced theirs or when the request times out. A topic with
+/// `deletion.protection.enable` rejects the request with POLICY_VIOLATION.
 enum DeleteRecordsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DeleteRecordsRequest = try scope.request()
@@ -27,8 +28,13 @@ enum DeleteRecordsHandler {
         for topic in request.topics {
             let isInternal = InternalTopics.contains(topic.name)
             let id = shard.context.image.topicID(named: topic.name)
+            let isProtected = shard.context.image.isProtectedFromDeletion(topic.name)
             for partition in topic.partitions {
                 defer { index += 1 }
+                guard !isProtected else {
+                    rejected.append((index, DeleteRecordsResult(error: .policyViolation)))
+                    continue
+                }
                 guard let id, !isInternal else {
                     let error =
                         isInternal ? ErrorCode.invalidTopicException : .unknownTopicOrPartition

@@ -1,7 +1,7 @@
 package import LogStorage
 package import Model
 
-/// A log that was found on disk at startup and is being passed to its event loop.
+/// A log that was found on disk at startup or was restored, and is being passed to its event loop.
 package struct LoadedLog {
     package let key: PartitionKey
     package let log: PartitionLog
@@ -11,4 +11,16 @@ package struct LoadedLog {
     package var isFuture = false
     /// True if another log directory also has a log for this partition.
     package var isDuplicate = false
+
+    package init(
+        key: PartitionKey, log: PartitionLog, directory: LogDirectoryHandle, highWatermark: Offset,
+        isFuture: Bool = false, isDuplicate: Bool = false
+    ) {
+        self.key = key
+        self.log = log
+        self.directory = directory
+        self.highWatermark = highWatermark
+        self.isFuture = isFuture
+        self.isDuplicate = isDuplicate
+    }
 }

@@ -17,6 +17,8 @@ package final class LogDirectoryHandle: Sendable {
     package let flusher: any Flusher
     /// The thread for slow background work, such as file deletion and compaction.
     package let background: any Flusher
+    /// The logs of deleted topics that this directory retains.
+    package let deletedLogs = DeletedLogInventory()
     /// Bytes that must be free before a full directory is written to again.
     package static let freeBytesMin: Int64 = 1 << 20
 

@@ -27,6 +27,8 @@ package final class StartupLogLoader: Sendable {
         var contents: [DirectoryID: LogDirectory.Contents] = [:]
         /// The names of logs that exist in more than one directory.
         var duplicateLogs: Set<TopicPartition> = []
+        /// The logs of each directory that have the `-delete` suffix and are not retained for an undeletion.
+        var discarded: [DirectoryID: [String]] = [:]
         var missing: Int
         var errorMessage: String?
         /// True if synced data is missing from a log.
@@ -88,6 +90,9 @@ package final class StartupLogLoader: Sendable {
             }) {
                 shards[node.shardIndex(of: mark.key)].post { $0.adopt(mark) }
             }
+            let discarded = try open.handle.deletedLogs.load(
+                contents.deleted, in: open.handle, on: node.world.fileSystem, now: now)
+            state.withLock { $0.discarded[open.handle.id] = discarded }
             state.withLock { $0.contents[open.handle.id] = contents }
         } catch {
             handleDirectoryFailure(open, error)
@@ -381,7 +386,7 @@ package final class StartupLogLoader: Sendable {
         outcome.previousRun = PreviousBrokerRun(registrations)
         if done.hasLostData { outcome.previousRun.markDataLost() }
         for open in directories where !open.handle.isOffline {
-            let (deleted, handle) = (done.contents[open.handle.id]?.deleted ?? [], open.handle)
+            let (deleted, handle) = (done.discarded[open.handle.id] ?? [], open.handle)
             shards[0].post { $0.removeDeleted(deleted, in: handle, since: handle.round) }
             openFutures(done.contents[open.handle.id], open.handle)
         }

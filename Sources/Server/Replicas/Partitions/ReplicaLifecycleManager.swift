@@ -66,13 +66,14 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
         apply(change.after, to: change.key, of: change.topic)
     }
 
-    private func apply(_ state: PartitionImage, to key: PartitionKey, of topic: Identifier) {
+    func apply(_ state: PartitionImage, to key: PartitionKey, of topic: Identifier) {
         guard let partition = replicaManager.partitions[key] ?? open(state, key, of: topic) else {
             return
         }
         replicaManager.partitions[key] = partition
         guard !waitsForOfflineDuplicate(partition, state) else { return }
         partition.apply(ReplicaAssignmentState(state))
+        replicaManager.deletedLogs.endTransactionsFromBeforeDeletion(in: partition)
         reportDirectory(of: partition)
     }
 
@@ -156,6 +157,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
     private func open(_ state: PartitionImage, _ key: PartitionKey, of topic: Identifier)
         -> Partition?
     {
+        guard !replicaManager.deletedLogs.defersOpening(key, of: topic, state) else { return nil }
         guard let directory = chooseDirectory(of: key, in: topic, state) else { return nil }
         var isOpen = false
         defer { if !isOpen { replicaManager.storage.removeReplica(directory) } }
@@ -201,7 +203,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
 
     private static let openRetryBackoff = Duration.milliseconds(20)
 
-    private func openLater(_ key: PartitionKey) {
+    func openLater(_ key: PartitionKey) {
         if unopened.isEmpty {
             context.loop.scheduleTimer(at: context.loop.now + Self.openRetryBackoff) {
                 self.openWaiting()
@@ -260,7 +262,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
     }
 
     /// Removes a replica from this broker. Its directory is renamed immediately, so that a topic of the same name can
-    /// be created, and is deleted after `file.delete.delay.ms`.
+    /// be created, and is deleted after `file.delete.delay.ms`. The log of a topic that can be undeleted is retained.
     ///
     /// - Parameter isStray: True if no deletion is known to have been requested. The files are then kept as a stray
     ///   log.
@@ -273,6 +275,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
             partition.directory.markCheckpointsStale(partition.name)
             context.controlPlane?.run { $0.requestCheckpoints() }
         }
+        if replicaManager.deletedLogs.retain(partition) { return }
         guard isStray else {
             remove(partition.log, of: partition, in: partition.directory)
             context.node.log.info("replicaRemoved", ["partition": partition.name])
@@ -303,6 +306,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
         unplaceable.remove(key)
         guard let (name, directory) = unreadable.removeValue(forKey: key), !directory.isOffline
         else { return }
+        replicaManager.deletedLogs.unreadableLogRemoved(key, name: name, in: directory)
         directory.markCheckpointsStale(name)
         context.controlPlane?.run { $0.requestCheckpoints() }
         let (path, fileSystem) = (directory.path(of: name), context.node.world.fileSystem)

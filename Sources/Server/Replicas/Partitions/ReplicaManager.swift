@@ -30,6 +30,7 @@ package final class ReplicaManager {
     package var isolation = LeaderIsolationDetector.Status()
     package let topicSettings: TopicSettingsCache
     package private(set) lazy var placement = ReplicaLifecycleManager(self)
+    package private(set) lazy var deletedLogs = DeletedLogRestorer(self)
     package private(set) lazy var maintenance = LogMaintenance(self)
     /// The transactional batches that are waiting for their coordinator.
     package private(set) lazy var transactionVerifier = TransactionVerifier(self)

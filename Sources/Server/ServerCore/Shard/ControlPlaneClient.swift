@@ -10,6 +10,8 @@ public protocol ControlPlaneClient: AnyObject, SendableMetatype {
     func propose(_ proposal: ISRProposal)
     /// Reports a replica's log directory to the active controller (KIP-858).
     func assign(_ key: PartitionKey, to directory: DirectoryID)
+    /// Reports to the active controller that a transaction which wrote to a deleted topic was committed.
+    func reportCommit(of producer: ProducerID, inDeletedTopic topic: TopicID)
     /// Reports a failed log directory with the next heartbeat.
     func directoryFailed(_ id: DirectoryID)
     /// Requests that the checkpoint files of all log directories be rewritten soon.

@@ -126,7 +126,7 @@ struct ConsumerGroup: ReconcilingGroup {
                     topics: Set($0.topics), version: $0.version,
                     timestamp: Timestamp($0.timestamp))
             }
-        case .offset, .classicGroup, .consumerTopics, .share, .streams: break
+        case .offset, .retainedOffset, .classicGroup, .consumerTopics, .share, .streams: break
         }
     }
 

@@ -152,7 +152,7 @@ extension GroupRecord {
         case .consumerTargetMember(_, let value): value != nil
         case .consumerCurrent(_, let value): value != nil
         case .consumerPattern(_, let value): value != nil
-        case .offset, .classicGroup, .consumerTopics, .share, .streams: false
+        case .offset, .retainedOffset, .classicGroup, .consumerTopics, .share, .streams: false
         }
     }
 }

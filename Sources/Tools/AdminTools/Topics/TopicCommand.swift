@@ -14,13 +14,24 @@ package enum TopicCommand: Tool {
             Flag("list", "List topics."),
             Flag("create", "Create a topic."),
             Flag("delete", "Delete topics."),
+            Flag(
+                "undelete", "Restore a deleted topic with its records, offsets and configuration."),
+            Flag(
+                "purge",
+                "Release the disk space of a deleted topic. It cannot be undeleted afterwards."),
+            Flag("deleted", "With --list or --describe: show the topics that can be undeleted."),
+            Flag("as", .value("name"), "With --undelete: the name of the restored topic."),
+            Flag(
+                "allow-data-loss",
+                "With --undelete: restore the topic even if a partition has no complete copy."),
             Flag("alter", "Increase the partition count, or change the replication factor."),
             Flag("describe", "Show the partitions, leaders, replicas and configuration of topics."),
             Flag.json(with: "--list", "--describe", "--alter"),
             Flag(
                 "topic", .value("name"),
-                "The topic name. Except with --create, a regular expression."),
-            Flag("topic-id", .value("id"), "With --describe: the topic id."),
+                "The topic name. Except with --create, --undelete and --purge, a regular expression."
+            ),
+            Flag("topic-id", .value("id"), "With --describe, --undelete or --purge: the topic id."),
             Flag("partitions", .value("number"), "The partition count."),
             Flag(
                 "replication-factor", .value("number"), "The number of replicas of each partition."),
@@ -53,17 +64,27 @@ package enum TopicCommand: Tool {
     package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        let action = try arguments.exactlyOne(of: ["create", "delete", "alter", "describe", "list"])
+        // Martlet's own actions appear in the usage error only if they were given, because scripts match Kafka's text.
+        let ownActions = ["undelete", "purge"].filter(arguments.has)
+        let action = try arguments.exactlyOne(
+            of: ["create", "delete", "alter", "describe", "list"] + ownActions)
         try check(arguments, for: action)
         // Validate the arguments before connecting to the cluster.
         if action == "create" || action == "alter" { _ = try TopicActions.topic(arguments) }
-        if action != "create", let text = arguments.value("topic") { _ = try TopicPattern(text) }
+        if action != "create", ownActions.isEmpty, let text = arguments.value("topic") {
+            _ = try TopicPattern(text)
+        }
         let admin = try await host.admin(arguments)
         do {
             switch action {
             case "create": try await TopicActions.create(arguments, admin, host)
             case "delete": try await TopicActions.delete(arguments, admin, host)
             case "alter": try await TopicActions.alter(arguments, admin, host)
+            case "undelete": try await DeletedTopicActions.undelete(arguments, admin, host)
+            case "purge": try await DeletedTopicActions.purge(arguments, admin, host)
+            case _ where arguments.has("deleted"):
+                try await DeletedTopicActions.list(
+                    arguments, admin, host, isDetailed: action == "describe")
             case "describe": try await TopicDescriber(arguments).run(admin, host)
             default: try await list(arguments, admin, host)
             }
@@ -87,6 +108,13 @@ package enum TopicCommand: Tool {
         }
         if action == "delete" { _ = try arguments.required("topic") }
         if action == "alter" { try checkAlter(arguments) }
+        if action == "undelete" || action == "purge" { try DeletedTopicActions.check(arguments) }
+        for flag in [
+            "exclude-internal", "under-replicated-partitions", "unavailable-partitions",
+            "under-min-isr-partitions", "at-min-isr-partitions", "topics-with-overrides",
+        ] {
+            try arguments.checkMutuallyExclusive("deleted", flag)
+        }
         try arguments.checkMutuallyExclusive("replica-assignment", "replication-factor")
         if action == "create" {
             try arguments.checkMutuallyExclusive("replica-assignment", "partitions")
@@ -96,7 +124,9 @@ package enum TopicCommand: Tool {
                 ("config", ["create"]), ("replication-factor", ["create", "alter"]),
                 ("partitions", ["create", "alter"]), ("replica-assignment", ["create", "alter"]),
                 ("if-not-exists", ["create"]), ("if-exists", ["alter", "delete", "describe"]),
-                ("topic-id", ["describe"]), ("under-replicated-partitions", ["describe"]),
+                ("deleted", ["list", "describe"]), ("as", ["undelete"]),
+                ("allow-data-loss", ["undelete"]), ("topic-id", ["describe", "undelete", "purge"]),
+                ("under-replicated-partitions", ["describe"]),
                 ("unavailable-partitions", ["describe"]),
                 ("under-min-isr-partitions", ["describe"]),
                 ("at-min-isr-partitions", ["describe"]), ("topics-with-overrides", ["describe"]),

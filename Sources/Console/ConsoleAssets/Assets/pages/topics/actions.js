@@ -83,10 +83,32 @@ export function confirmRestoreDefault(topic, config) {
   });
 }
 
-export function confirmDeleteTopic({ name }) {
+const PROTECTION = 'deletion.protection.enable';
+
+/** True if the topic rejects deletion. `configs` is null if the user may not describe the configuration. */
+export const isProtected = ({ configs }) => (
+  Boolean(configs?.some((config) => config.name === PROTECTION && config.value === 'true')));
+
+export function confirmProtection(topic) {
+  const protects = !isProtected(topic);
+  confirmAction({
+    title: protects ? 'Protect topic' : 'Remove protection',
+    text: protects
+      ? 'The brokers will reject requests to delete this topic or its records. Retention and compaction still apply.'
+      : 'Users with the permission will again be able to delete this topic and its records.',
+    action: protects ? 'Protect topic' : 'Remove protection',
+    isDestructive: !protects,
+    submit: () => configure(topic.name, PROTECTION, protects ? 'true' : null),
+  });
+}
+
+export function confirmDeleteTopic(topic) {
+  const { name } = topic;
   confirmAction({
     title: 'Delete topic',
-    text: 'The topic and all of its records will be deleted. This cannot be undone.',
+    text: 'The topic and all of its records will be deleted. If the cluster retains the topic, you can undelete it '
+      + 'for a limited time under Deleted topics.',
+    obstacle: isProtected(topic) && 'This topic is protected from deletion. Remove the protection first.',
     action: 'Delete topic',
     typeToConfirm: name,
     submit: async ({ confirm }) => {

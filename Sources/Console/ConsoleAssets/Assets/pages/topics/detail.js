@@ -16,7 +16,9 @@ import { configTable } from '../config-table.js';
 import { openReassignment } from '../reassignments.js';
 import { recordBrowser } from '../records/browser.js';
 import { openProduce } from '../records/produce.js';
-import { confirmDeleteTopic, confirmRestoreDefault, openAddPartitions, openEditSetting } from './actions.js';
+import {
+  confirmDeleteTopic, confirmProtection, confirmRestoreDefault, isProtected, openAddPartitions, openEditSetting,
+} from './actions.js';
 import { isInternal, partitionBadge, replicaList, topicBadge } from './replicas.js';
 
 export default function topicPage(name) {
@@ -26,9 +28,12 @@ export default function topicPage(name) {
     pageHeader({
       title: name,
       parent: { label: 'Topics', path: ['topics'] },
-      badges: topic && [healthBadge(topic.partitions), isInternal(topic) && tag('Internal')],
+      badges: topic && [
+        healthBadge(topic.partitions), isInternal(topic) && tag('Internal'), isProtected(topic) && tag('Protected'),
+      ],
       actions: topic && [
         button('Delete', () => confirmDeleteTopic(topic), writes({ symbol: 'trash' })),
+        topic.configs && button(isProtected(topic) ? 'Unprotect' : 'Protect', () => confirmProtection(topic), writes()),
         button('Add partitions', () => openAddPartitions(topic), writes({ symbol: 'plus' })),
         button('Produce', () => openProduce(topic), writes({ symbol: 'play', kind: 'primary' })),
       ],

@@ -4,12 +4,13 @@ import { session } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { byteRate, bytes, compact, count, rate, sum } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
-import { param, setParams } from '../../core/router.js';
+import { navigate, param, setParams } from '../../core/router.js';
 import { checkbox } from '../../ui/fields.js';
 import { button, card, figures, firstOf, groupLink, pageHeader, topicLink, writes } from '../../ui/layout.js';
 import { emptyState, tag, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 import { openCreateTopic } from './actions.js';
+import { deletedTopicsPage } from './deleted.js';
 import { isInternal, topicBadge } from './replicas.js';
 
 const COLUMNS = [
@@ -28,10 +29,14 @@ const COLUMNS = [
 ];
 
 export default function topicsPage() {
+  if (param('deleted') === 'true') return deletedTopicsPage();
   return [
     pageHeader({
       title: 'Topics',
-      actions: button('Create topic', openCreateTopic, writes({ symbol: 'plus', kind: 'primary' })),
+      actions: [
+        button('Deleted topics', () => navigate(['topics'], { deleted: true })),
+        button('Create topic', openCreateTopic, writes({ symbol: 'plus', kind: 'primary' })),
+      ],
     }),
     whenLoaded(poll('topics', {}, 3), content),
   ];

@@ -1,0 +1,46 @@
+internal import ClientAdmin
+internal import Model
+internal import TextFormats
+
+/// The routes about deleted topics. The controller checks the user's ACLs.
+extension Call {
+    /// How long a request waits for an undeletion. The undeletion continues in the cluster after that.
+    private static let undeletionWaitMax = Duration.seconds(25)
+
+    func deletedTopics() async throws -> JSONValue {
+        let topics = try await admin.listDeletedTopics().map { topic in
+            object([
+                "name": topic.name, "id": topic.id.description, "deletedAt": topic.deletedAt,
+                "expiresAt": topic.expiresAt, "partitions": topic.partitionCount,
+                "size": topic.size, "incompletePartitions": topic.incompletePartitions,
+                "restoring": topic.isRestoring,
+            ])
+        }
+        return object(["topics": topics])
+    }
+
+    func undeleteTopic() async throws {
+        let newName = try parameters.optionalName("newName")
+        let allowsDataLoss = try parameters.choice(
+            "incomplete", ["refuse": false, "restore": true], default: false)
+        try await admin.undeleteTopic(
+            id: try await selectedDeletedTopic().id, as: newName, allowsDataLoss: allowsDataLoss,
+            within: Self.undeletionWaitMax)
+    }
+
+    func purgeDeletedTopic() async throws {
+        try await admin.purgeDeletedTopic(id: try await selectedDeletedTopic().id)
+    }
+
+    /// Returns the deletion that the parameters `name` and `id` select. Without `id`, it is the latest deletion.
+    private func selectedDeletedTopic() async throws -> DeletedTopicDescription {
+        let (name, id) = (try parameters.name("name"), try parameters.optionalName("id"))
+        let topic = try await admin.listDeletedTopics().first { topic in
+            topic.name == name && (id == nil || id?.text == topic.id.description)
+        }
+        guard let topic else {
+            throw APIError(.notFound, "No deleted topic named \(name) is retained.")
+        }
+        return topic
+    }
+}

@@ -1,0 +1,106 @@
+public import Model
+public import Ports
+
+/// The steps that keep the log of a deleted topic and bring it back (decision 0154).
+extension PartitionLog {
+    /// Records the log's offsets in its directory, gives the directory the `-delete` suffix, and closes the log. The
+    /// unique part of the new name is `deletedTopic`. This method does not sync, so it may run on an event loop.
+    ///
+    /// - Returns: The new path and the offsets, or nil if the log has no files.
+    public func renameForRetention(
+        as deletedTopic: TopicID, highWatermark: Offset
+    ) throws(LogError) -> (path: String, state: DeletedLogState)? {
+        guard isOnDisk else { return nil }
+        var state = DeletedLogState(of: self, highWatermark: highWatermark)
+        do throws(FileError) {
+            // If a crash has interrupted a restore, the log was opened without its checkpoint values.
+            if let earlier = try DeletedLogState.read(in: directory, on: fileSystem),
+                earlier.logEndOffset == state.logEndOffset
+            {
+                state.logStartOffset = max(state.logStartOffset, earlier.logStartOffset)
+                state.cleanedUpTo = max(state.cleanedUpTo, earlier.cleanedUpTo)
+                state.highWatermark = max(state.highWatermark, earlier.highWatermark)
+            }
+            try state.write(in: directory, on: fileSystem)
+        } catch {
+            // The name must become free even on a full disk. A log without a marker file is verified completely.
+            guard error.kind == .noSpace || error.kind == .tooManyOpenFiles else {
+                throw .file(error)
+            }
+        }
+        return try renameForDeletion(deletedTopic.uuid).map { (path: $0, state: state) }
+    }
+
+    /// Returns the topic and partition of the log that `renameForRetention` has moved to `path`. Returns nil for any
+    /// other directory with the `-delete` suffix. The topic name may have been shortened. Blocks on disk I/O.
+    public static func retainedLog(
+        at path: String, on fileSystem: any FileSystem
+    ) throws(LogError) -> (topicID: TopicID, name: TopicPartition, state: DeletedLogState?)? {
+        let stem = (path.split(separator: "/").last ?? "")
+            .dropLast(LogDirectoryName.deletedSuffix.count)
+        guard let dot = stem.lastIndex(of: "."),
+            case .log(let name) = LogDirectoryName(String(stem[..<dot]))
+        else { return nil }
+        let digits = stem[stem.index(after: dot)...]
+        guard digits.count == 32, let high = UInt64(digits.prefix(16), radix: 16),
+            let low = UInt64(digits.suffix(16), radix: 16)
+        else { return nil }
+        let id = TopicID(UUID(high: high, low: low))
+        let state = try onDisk { () throws(FileError) in
+            try DeletedLogState.read(in: path, on: fileSystem)
+        }
+        guard state == nil else { return (id, name, state) }
+        // A power failure may have lost the marker file, but not the topic ID in the directory's name.
+        do throws(LogError) {
+            return try PartitionMetadataFile(in: path, on: fileSystem).read() == id
+                ? (id, name, nil) : nil
+        } catch .corruptFile {
+            return nil
+        } catch {
+            throw error
+        }
+    }
+
+    /// Recovers the retained log at `path`, gives it the ID of the restored topic, and closes it cleanly. Blocks on disk
+    /// I/O.
+    ///
+    /// - Parameter state: The offsets that the log had at the deletion, or nil if they were lost.
+    /// - Returns: The offsets of the recovered log, which may be shorter than it was at the deletion.
+    /// - Throws: `corruptFile` if the log has lost its first segments. Such a log must not lead, because the followers
+    ///   would adopt its log start offset.
+    public static func verifyForRestore(
+        at path: String, as name: TopicPartition, topicID: TopicID, state: DeletedLogState?,
+        on fileSystem: any FileSystem, now: Timestamp
+    ) throws(LogError) -> DeletedLogState {
+        let metadata = PartitionMetadataFile(in: path, on: fileSystem)
+        try onDisk { () throws(FileError) in
+            try metadata.write(topicID)
+            try fileSystem.sync(.file(metadata.file.path))
+        }
+        var history = state?.checkpointState ?? LogCheckpointState()
+        history.wasCleanShutdown = false
+        history.allowsOffsetGaps = state == nil
+        let log = try open(
+            name, topicID: topicID, in: path, history: history, on: fileSystem, now: now)
+        if let state, log.logStartOffset > state.logStartOffset {
+            log.closeWithoutSync()
+            throw .corruptFile(
+                path: path,
+                reason: "the records before offset \(log.logStartOffset.rawValue) are missing")
+        }
+        do throws(LogError) {
+            try log.flush()
+            // The marker preserves the offset gaps of a compacted log until the checkpoint files list the log.
+            try log.writeCopyMarker()
+        } catch {
+            log.closeWithoutSync()
+            throw error
+        }
+        var verified = DeletedLogState(of: log, highWatermark: state?.highWatermark ?? .zero)
+        try log.close()
+        verified.recoveryPoint = verified.logEndOffset
+        try onDisk { () throws(FileError) in try verified.write(in: path, on: fileSystem) }
+        try syncing { () throws(FileError) in try fileSystem.syncDirectory(path) }
+        return verified
+    }
+}

@@ -1,0 +1,315 @@
+package import LogStorage
+package import Model
+package import Ports
+internal import ServerCore
+internal import Synchronization
+package import Telemetry
+
+/// The logs of deleted topics in one log directory (decision 0154). The shards add and claim logs, and the directory's
+/// background thread moves and releases their files. A lock protects the list.
+package final class DeletedLogInventory: Sendable {
+    /// The decision about the logs of one deleted topic.
+    package enum Retention: Sendable {
+        case keep
+        /// The topic is being undeleted, so its logs are released only if the disk is completely full.
+        case keepUnlessFull
+        case release
+    }
+
+    /// The free space below which logs are released early. On a small disk the limit is a tenth of the disk's size.
+    static let freeBytesMin: Int64 = 4 << 30
+    /// The maximum number of logs that one sweep moves into the store, so that other background work gets its turn.
+    static let movesPerSweepMax = 200
+
+    private struct State {
+        var topics: [TopicID: [Int32: DeletedLog]] = [:]
+        /// The logs that a newer log of the same partition has replaced. The next sweep releases them.
+        var replaced: [DeletedLog] = []
+        var isSweepQueued = false
+    }
+
+    private let state = Mutex(State())
+
+    package var isEmpty: Bool { state.withLock { $0.topics.isEmpty && $0.replaced.isEmpty } }
+
+    package func log(_ key: PartitionKey) -> DeletedLog? {
+        state.withLock { $0.topics[key.topicID]?[key.partition] }
+    }
+
+    package func add(_ log: DeletedLog) {
+        state.withLock { state in
+            let earlier = state.topics[log.key.topicID, default: [:]]
+                .updateValue(log, forKey: log.key.partition)
+            if let earlier, earlier.hasFiles, !earlier.isClaimed { state.replaced.append(earlier) }
+        }
+    }
+
+    /// Reserves a log for a restore. Returns nil if the log is not in the store yet or is already reserved.
+    package func claim(_ key: PartitionKey) -> SetAsideEntry? {
+        state.withLock { state in
+            guard let log = state.topics[key.topicID]?[key.partition], !log.isClaimed,
+                case .stored(let entry) = log.location
+            else { return nil }
+            state.topics[key.topicID]?[key.partition]?.isClaimed = true
+            return entry
+        }
+    }
+
+    /// Ends the reservation of a log that stays in the store.
+    ///
+    /// - Parameter verified: The log's new offsets, if recovery has run.
+    package func endClaim(_ key: PartitionKey, verified: DeletedLogState? = nil) {
+        state.withLock { state in
+            state.topics[key.topicID]?[key.partition]?.isClaimed = false
+            if let verified { state.topics[key.topicID]?[key.partition]?.state = verified }
+        }
+    }
+
+    /// Removes a log from the list, because it was restored or its retention has ended.
+    package func remove(_ key: PartitionKey) {
+        state.withLock { state in
+            state.topics[key.topicID]?[key.partition] = nil
+            if state.topics[key.topicID]?.isEmpty == true { state.topics[key.topicID] = nil }
+        }
+    }
+
+    /// Finds the retained logs at startup. Blocks on disk I/O.
+    ///
+    /// - Parameter deleted: The paths of the directories that have the `-delete` suffix.
+    /// - Returns: The paths in `deleted` that are not retained.
+    func load(
+        _ deleted: [String], in directory: LogDirectoryHandle, on fileSystem: any FileSystem,
+        now: Timestamp
+    ) throws(LogError) -> [String] {
+        do throws(FileError) {
+            for stored in try SetAsideStore(in: directory.path, on: fileSystem).entries()
+            where stored.entry.reason == .deletedTopic {
+                // An entry without a topic ID belongs to no deleted topic, so the first sweep releases it.
+                let entry = stored.entry
+                add(
+                    DeletedLog(
+                        key: PartitionKey(entry.topicID ?? .zero, entry.partition.partition),
+                        name: entry.partition,
+                        state: try DeletedLogState.read(in: stored.logPath, on: fileSystem),
+                        location: .stored(entry), deletedAt: entry.time, metadataOffset: .none))
+            }
+        } catch {
+            throw .file(error)
+        }
+        var others: [String] = []
+        for path in deleted.sorted() {
+            guard let found = try PartitionLog.retainedLog(at: path, on: fileSystem) else {
+                others.append(path)
+                continue
+            }
+            add(
+                DeletedLog(
+                    key: PartitionKey(found.topicID, found.name.partition), name: found.name,
+                    state: found.state, location: .renamed(path: path, round: directory.round),
+                    deletedAt: now, metadataOffset: .none))
+        }
+        return others
+    }
+}
+
+// MARK: - Sweeping
+
+extension DeletedLogInventory {
+    /// Schedules a sweep on the directory's background thread, unless one is already waiting. A sweep releases the logs
+    /// whose retention has ended, releases the oldest logs while the disk is low on space, and moves the other logs into
+    /// the store.
+    ///
+    /// - Parameters:
+    ///   - retention: Receives the most recently deleted log of a topic, and decides about all logs of that topic.
+    ///   - releasedEarly: Called on the background thread for each topic whose logs were released for lack of space.
+    package func scheduleSweep(
+        of directory: LogDirectoryHandle, on fileSystem: any FileSystem, log: Log,
+        retention: @escaping @Sendable (DeletedLog) -> Retention,
+        releasedEarly: @escaping @Sendable (TopicID) -> Void
+    ) {
+        let wasQueued = state.withLock { state in
+            defer { state.isSweepQueued = true }
+            return state.isSweepQueued
+        }
+        guard !wasQueued else { return }
+        directory.background.perform { [self] in
+            defer { state.withLock { $0.isSweepQueued = false } }
+            guard !directory.isOffline else { return }
+            let sweep = Sweep(
+                inventory: self, directory: directory, log: log,
+                store: SetAsideStore(in: directory.path, on: fileSystem))
+            do throws(FileError) {
+                try sweep.run(retention, releasedEarly)
+            } catch {
+                // The next sweep tries again. The next write to a failed disk takes the directory offline.
+                log.write(
+                    .warn, "deletedLogSweepFailed", peer: directory.path,
+                    ["directory": directory.path, "cause": error])
+            }
+        }
+    }
+
+    /// One sweep of a directory's inventory. It blocks on disk I/O.
+    private struct Sweep {
+        let inventory: DeletedLogInventory
+        let directory: LogDirectoryHandle
+        let log: Log
+        let store: SetAsideStore
+
+        func run(
+            _ retention: (DeletedLog) -> Retention, _ releasedEarly: (TopicID) -> Void
+        ) throws(FileError) {
+            while let old = inventory.state.withLock({ $0.replaced.first }), isMovable(old) {
+                try removeFiles(of: old)
+                inventory.state.withLock { _ = $0.replaced.removeFirst() }
+            }
+            var kept: [DeletedLog] = []
+            var releasable: [[DeletedLog]] = []
+            for logs in topicsOldestFirst() {
+                guard let newest = logs.max(by: { $0.metadataOffset < $1.metadataOffset }) else {
+                    continue
+                }
+                let decision = retention(newest)
+                if decision == .release {
+                    for deleted in logs {
+                        if try release(deleted) { removeIfGone(deleted.key) }
+                    }
+                    continue
+                }
+                kept += logs
+                if decision == .keep || directory.isFull { releasable.append(logs) }
+            }
+            for logs in releasable where logs.contains(where: \.hasFiles) {
+                guard try isLowOnSpace() else { break }
+                var size: Int64 = 0
+                var count = 0
+                for deleted in logs where deleted.hasFiles {
+                    guard try release(deleted) else { continue }
+                    size += deleted.size
+                    count += 1
+                }
+                guard count > 0 else { continue }
+                log.warn(
+                    "deletedTopicReleased",
+                    [
+                        "topic": logs[0].name.topic, "directory": directory.path, "bytes": size,
+                        "cause": "The disk is low on space. This copy can no longer be undeleted.",
+                    ])
+                releasedEarly(logs[0].key.topicID)
+            }
+            try moveIntoStore(kept)
+        }
+
+        private func topicsOldestFirst() -> [[DeletedLog]] {
+            func order(_ log: DeletedLog) -> (Timestamp, UInt64, UInt64) {
+                (log.deletedAt, log.key.topicID.uuid.high, log.key.topicID.uuid.low)
+            }
+            return inventory.state.withLock { $0.topics }.values
+                .map { $0.values.sorted { $0.key.partition < $1.key.partition } }
+                .sorted { order($0[0]) < order($1[0]) }
+        }
+
+        private func isLowOnSpace() throws(FileError) -> Bool {
+            let total = try store.fileSystem.totalBytes(at: directory.path)
+            let free = try store.fileSystem.freeBytes(at: directory.path)
+            // A full directory accepts writes again when it has its minimum and the metadata log's reserve.
+            let needed =
+                directory.isFull
+                ? LogDirectoryHandle.freeBytesMin + (directory.reserve?.size ?? 0) : 0
+            return free < max(min(DeletedLogInventory.freeBytesMin, total / 10), needed)
+        }
+
+        /// Returns true if the checkpoint files no longer list the log. On a full disk the log is removed before that,
+        /// because the checkpoint files need the space.
+        private func isMovable(_ deleted: DeletedLog) -> Bool {
+            guard case .renamed(_, let round) = deleted.location else { return true }
+            return directory.areStaleEntriesRemoved(since: round) || directory.isFull
+        }
+
+        /// Replaces the location of a log that is unclaimed and still at `old`. Returns false otherwise.
+        private func move(
+            _ key: PartitionKey, from old: DeletedLog.Location, to new: DeletedLog.Location
+        ) -> Bool {
+            inventory.state.withLock { state in
+                guard let current = state.topics[key.topicID]?[key.partition], !current.isClaimed,
+                    current.location == old
+                else { return false }
+                state.topics[key.topicID]?[key.partition]?.location = new
+                return true
+            }
+        }
+
+        /// Removes the files of a log. Returns false if the log is in use and must be released by a later sweep.
+        private func release(_ deleted: DeletedLog) throws(FileError) -> Bool {
+            guard isMovable(deleted), move(deleted.key, from: deleted.location, to: .gone) else {
+                return false
+            }
+            do throws(FileError) {
+                try removeFiles(of: deleted)
+            } catch {
+                inventory.state.withLock { $0.replaced.append(deleted) }
+                throw error
+            }
+            return true
+        }
+
+        private func removeIfGone(_ key: PartitionKey) {
+            inventory.state.withLock { state in
+                guard state.topics[key.topicID]?[key.partition]?.hasFiles == false else { return }
+                state.topics[key.topicID]?[key.partition] = nil
+                if state.topics[key.topicID]?.isEmpty == true { state.topics[key.topicID] = nil }
+            }
+        }
+
+        private func removeFiles(of deleted: DeletedLog) throws(FileError) {
+            switch deleted.location {
+            case .renamed(let path, _): try store.fileSystem.removeTree(path)
+            case .stored(let entry): try store.remove(entry)
+            case .gone: break
+            }
+        }
+
+        private func moveIntoStore(_ logs: [DeletedLog]) throws(FileError) {
+            var count = 0
+            for deleted in logs where count < DeletedLogInventory.movesPerSweepMax {
+                guard case .renamed(let path, let round) = deleted.location, !directory.isFull,
+                    directory.areStaleEntriesRemoved(since: round),
+                    inventory.log(deleted.key)?.location == deleted.location
+                else { continue }
+                count += 1
+                let id = deleted.key.topicID
+                var entry = SetAsideEntry(
+                    .deletedTopic, of: deleted.name, topicID: id,
+                    offsets: deleted.state.map { $0.logStartOffset..<$0.logEndOffset },
+                    at: deleted.deletedAt,
+                    uniqueID: id.uuid.high &+ UInt64(truncatingIfNeeded: deleted.key.partition))
+                entry.highWatermark = deleted.state?.highWatermark
+                // The location follows the files, even if a sync fails after the rename or someone has removed them.
+                defer {
+                    if store.fileSystem.exists(store.logPath(of: entry)) {
+                        _ = move(deleted.key, from: deleted.location, to: .stored(entry))
+                    } else if !store.fileSystem.exists(path) {
+                        _ = move(deleted.key, from: deleted.location, to: .gone)
+                    }
+                }
+                try store.moveIn(logAt: path, as: entry)
+            }
+        }
+    }
+}
+
+extension BrokerStorage {
+    /// Returns the most recently deleted log of a partition in any online log directory.
+    package func deletedLog(_ key: PartitionKey) -> (
+        log: DeletedLog, directory: LogDirectoryHandle
+    )? {
+        var newest: (log: DeletedLog, directory: LogDirectoryHandle)?
+        for directory in directories where !directory.isOffline {
+            guard let log = directory.deletedLogs.log(key) else { continue }
+            if newest.map({ $0.log.deletedAt < log.deletedAt }) ?? true {
+                newest = (log, directory)
+            }
+        }
+        return newest
+    }
+}

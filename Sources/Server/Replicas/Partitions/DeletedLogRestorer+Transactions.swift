@@ -1,0 +1,53 @@
+internal import Bytes
+internal import LogStorage
+internal import Metadata
+internal import Model
+internal import ProducerState
+internal import Records
+internal import ServerCore
+internal import Telemetry
+
+/// The transactions that were open when a topic was deleted (decision 0156). Their coordinators write no markers to a
+/// deleted topic, so these transactions would block `read_committed` consumers of the restored topic forever.
+extension DeletedLogRestorer {
+    /// Appends a marker for each such transaction if this replica is the leader. The marker commits the transaction if
+    /// its coordinator has reported the commit, and aborts the transaction otherwise.
+    func endTransactionsFromBeforeDeletion(in partition: Partition) {
+        guard partition.leader != nil, let producers = partition.log.producers,
+            !producers.open.isEmpty,
+            let topic = context.image.deletedTopic(owningLogsOf: partition.key.topicID),
+            let restoredEnd = topic.restoredEnd(of: partition.key.partition)
+        else { return }
+        let entries = producers.open.filter { $0.firstOffset < restoredEnd }
+            .compactMap { producers.entry($0.producerID) }
+        for entry in entries {
+            let isCommit = topic.hasCommit(of: entry.producerID)
+            let marker = TransactionMarkerWrite(
+                producerID: entry.producerID, producerEpoch: entry.epoch,
+                marker: EndTransactionMarker(
+                    isCommit: isCommit, coordinatorEpoch: max(entry.coordinatorEpoch, 0)))
+            let request = PartitionProduceRequest(
+                index: 0, key: partition.key, records: .empty, end: marker)
+            guard case .appended = partition.append(request, acknowledgement: .leader, version: 0)
+            else {
+                unresolvedTransactions.insert(partition.key)
+                return
+            }
+            context.node.log.info(
+                "restoredTransactionEnded",
+                [
+                    "partition": partition.name, "producerID": entry.producerID.rawValue,
+                    "isCommit": isCommit,
+                ])
+        }
+    }
+
+    /// Appends the markers that were rejected earlier, for example because the disk was full.
+    func retryUnresolvedTransactions() {
+        let partitions = unresolvedTransactions.compactMap { replicaManager.partitions[$0] }
+        unresolvedTransactions = []
+        for partition in partitions.sorted(by: { $0.name < $1.name }) {
+            endTransactionsFromBeforeDeletion(in: partition)
+        }
+    }
+}

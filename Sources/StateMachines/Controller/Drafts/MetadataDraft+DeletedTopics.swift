@@ -1,0 +1,74 @@
+internal import InternalRecords
+internal import Metadata
+internal import Model
+
+/// The records that store the state of deleted topics (`DeletedTopic`).
+extension MetadataDraft {
+    /// Sets one config of a resource that stores such state, or removes it if `value` is nil. Appends no record if the
+    /// config already has that value.
+    mutating func setState(_ key: String, to value: String?, in resource: ConfigResource) {
+        guard image.config(key, of: resource) != value else { return }
+        var record = ConfigRecord()
+        record.resourceType = resource.kind.rawValue
+        record.resourceName = resource.name
+        record.name = key
+        record.value = value
+        append(.config(record))
+    }
+
+    /// Stores the `configValues()` of a message in the state of a deleted topic.
+    mutating func setState(_ key: String, toParts parts: [String], of topic: TopicID) {
+        let resource = ConfigResource(deletedTopic: topic)
+        var index = 0
+        while index < parts.count || image.config("\(key).\(index)", of: resource) != nil {
+            setState("\(key).\(index)", to: index < parts.count ? parts[index] : nil, in: resource)
+            index += 1
+        }
+    }
+
+    /// Stores the latest undeletion attempt of a topic. The new name is reserved while the attempt is in progress.
+    mutating func setRestore(_ restore: DeletedTopicRestore, of topic: TopicID) {
+        setState(DeletedTopic.Key.restore, toParts: restore.configValues(), of: topic)
+        setState(
+            restore.name.text, to: restore.phase == .restoring ? topic.description : nil,
+            in: .restoringTopics)
+    }
+
+    /// Removes all state of a deleted topic. The brokers then release its logs.
+    mutating func removeState(ofDeletedTopic id: TopicID) {
+        if let restore = image.deletedTopic(id)?.restore, restore.phase == .restoring {
+            setState(restore.name.text, to: nil, in: .restoringTopics)
+        }
+        let resource = ConfigResource(deletedTopic: id)
+        for key in image.config(of: resource).keys { setState(key, to: nil, in: resource) }
+    }
+
+    /// Returns what an undeletion must know about a topic that is about to be deleted.
+    func layout(of topic: TopicImage, deletedAt date: Timestamp) -> DeletedTopicLayout {
+        var layout = DeletedTopicLayout()
+        layout.deletedAtMs = date.rawValue
+        layout.configs = image.config(of: ConfigResource(.topic, topic.name)).map {
+            DeletedTopicLayout.TopicConfig(name: $0.key, value: $0.value)
+        }
+        var brokers: Set<BrokerID> = []
+        topic.forEachPartition { _, partition in
+            let inSync = partition.replicas.filter(partition.reliesOnData)
+            // A reassignment is not resumed, so a replica that it was still copying is left out.
+            let replicas = partition.replicas.filter {
+                !partition.addingReplicas.contains($0) || inSync.contains($0)
+            }
+            brokers.formUnion(replicas)
+            layout.partitions.append(
+                DeletedTopicLayout.PartitionLayout(
+                    replicas: replicas.map(\.rawValue), inSyncReplicas: inSync.map(\.rawValue),
+                    leaderEpoch: partition.leaderEpoch.rawValue,
+                    partitionEpoch: partition.partitionEpoch.rawValue))
+        }
+        layout.brokers = brokers.sorted().map { id in
+            let registered = image.broker(id).map { $0.directories + $0.offlineDirectories }
+            return DeletedTopicLayout.ReplicaBroker(
+                brokerID: id.rawValue, directories: (registered ?? []).map(\.uuid))
+        }
+        return layout
+    }
+}

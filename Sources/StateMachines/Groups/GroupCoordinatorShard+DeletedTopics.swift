@@ -1,0 +1,117 @@
+internal import InternalRecords
+public import Metadata
+public import Model
+
+/// The committed offsets of deleted topics, which come back when the topic is undeleted (decision 0156).
+///
+/// Both steps compare the offsets with the metadata image instead of reacting to one change. A coordinator that was
+/// not running when a topic was deleted or undeleted therefore reaches the same state after it has loaded.
+extension GroupCoordinatorShard {
+    /// The number of offsets that one batch moves. Each offset has a group ID in two keys, and its metadata.
+    private func offsetsPerBatch(of group: Identifier) -> Int {
+        let bytes = 2 * group.utf8.count + 3 * max(settings.maxOffsetMetadataSize, 0) + 512
+        return max(1, (512 << 10) / bytes)
+    }
+
+    /// Replaces the committed offsets of retained deleted topics with retained offsets. Call this before
+    /// `topicsDeleted`, which removes the remaining offsets of deleted topics.
+    ///
+    /// - Parameter deleted: The IDs of the topics that were deleted just now, by name. They identify the offsets that
+    ///   an older broker committed without a topic ID.
+    public mutating func retainOffsets(
+        ofDeletedTopicsIn image: MetadataImage, deleted: [Identifier: TopicID], now: Instant,
+        time: Timestamp
+    ) -> [GroupEffect] {
+        guard image.hasDeletedTopics else { return [] }
+        return handle(now, time) { shard, context in
+            func retainedTopic(of offset: CommittedOffset, in name: Identifier) -> TopicID? {
+                guard let id = offset.topicID == .zero ? deleted[name] : offset.topicID,
+                    image.topic(id) == nil
+                else { return nil }
+                return image.deletedTopic(id)?.id
+            }
+            let affected = shard.offsets.groups.filter { _, topics in
+                topics.contains { name, partitions in
+                    partitions.values.contains { retainedTopic(of: $0, in: name) != nil }
+                }
+            }
+            for group in affected.keys.sorted() {
+                var moves: [[GroupRecord]] = []
+                for (key, offset) in shard.offsets.entries(of: group) {
+                    guard let id = retainedTopic(of: offset, in: key.topic) else { continue }
+                    var value = OffsetCommitValue()
+                    value.offset = offset.offset.rawValue
+                    value.leaderEpoch = offset.leaderEpoch.rawValue
+                    value.metadata = offset.metadata
+                    value.commitTimestamp = offset.commitTime.rawValue
+                    let retained = RetainedOffsetKey(
+                        group: group, topicID: id.uuid, partition: key.partition)
+                    moves.append([.retainedOffset(retained, value), .offset(key, nil)])
+                }
+                shard.write(moves: moves, of: group, &context)
+            }
+        }
+    }
+
+    /// Commits the retained offsets of undeleted topics again, and removes the retained offsets of purged topics.
+    public mutating func restoreOffsets(
+        in image: MetadataImage, now: Instant, time: Timestamp
+    ) -> [GroupEffect] {
+        guard !retainedOffsets.isEmpty else { return [] }
+        return handle(now, time) { shard, context in
+            for id in shard.retainedOffsets.topicIDs {
+                let deleted = image.deletedTopic(id)
+                let isRestored = deleted?.restore?.phase == .restored
+                let target = image.topic(isRestored ? deleted?.restoredID ?? id : id)
+                guard deleted == nil || target != nil else { continue }
+                let byGroup = Dictionary(
+                    grouping: shard.retainedOffsets.entries(of: id), by: { $0.key.group })
+                for (group, entries) in byGroup.sorted(by: { $0.key < $1.key }) {
+                    let moves = entries.map {
+                        shard.records(restoring: $0.key, $0.value, to: target)
+                    }
+                    shard.write(moves: moves, of: group, &context)
+                }
+            }
+        }
+    }
+
+    /// Returns the records that remove a retained offset and commit it for `topic`. An offset that the group has
+    /// committed for that topic in the meantime is newer, and stays.
+    private func records(
+        restoring key: RetainedOffsetKey, _ value: OffsetCommitValue, to topic: TopicImage?
+    ) -> [GroupRecord] {
+        let tombstone = GroupRecord.retainedOffset(key, nil)
+        guard let topic, !shares.has(key.group),
+            offsets.offset(of: key.group, topic.name, key.partition)?.topicID != topic.id
+        else { return [tombstone] }
+        var restored = value
+        restored.topicID = topic.id.uuid
+        let restoredKey = OffsetCommitKey(
+            group: key.group, topic: topic.name, partition: key.partition)
+        return [.offset(restoredKey, restored), tombstone]
+    }
+
+    /// Writes the records of each move in the same batch, so that a failure cannot lose an offset.
+    private func write(
+        moves: [[GroupRecord]], of group: Identifier, _ context: inout GroupEventContext
+    ) {
+        let count = offsetsPerBatch(of: group)
+        for start in stride(from: 0, to: moves.count, by: count) {
+            context.write(Array(moves[start..<min(start + count, moves.count)].joined()))
+        }
+    }
+
+    /// Returns the retained offset of a topic that is being restored under this name. A consumer may learn of the
+    /// restored topic before this coordinator does, and must not reset its position then.
+    func offsetAwaitingRestore(
+        of group: Identifier, _ topic: Identifier, _ partition: Int32
+    ) -> CommittedOffset? {
+        guard !retainedOffsets.isEmpty, let deleted = image.deletedTopic(restoringAs: topic) else {
+            return nil
+        }
+        return retainedOffsets.offset(of: group, deleted.id, partition).map {
+            CommittedOffset($0, order: 0)
+        }
+    }
+}
