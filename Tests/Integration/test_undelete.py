@@ -157,6 +157,7 @@ class OneBroker(UndeleteTestCase):
             self.fill(topic)
             self.delete(topic)
         self.assertEqual([topic["name"] for topic in self.deleted()], ["expired", "purged"])
+        self.cluster.kill_and_restart(LIMIT)
         self.topics("--purge", "--topic", "purged")
         self.until("the release", lambda: not self.segments(1, "scratch") + self.segments(1, "purged"))
         self.assertTrue(self.segments(1, "expired"))
@@ -170,11 +171,11 @@ class OneBroker(UndeleteTestCase):
         self.fill("orders")
         self.delete("orders")
         shutil.rmtree(self.stored(1, "orders"))
-        self.assert_refused("no running broker has a complete copy", "--undelete", "--topic", "orders")
+        self.assert_refused("was not undeleted", "--undelete", "--topic", "orders")
         self.assertNotIn("orders", self.topics("--list").stdout)
 
     def test_a_compacted_topic_keeps_its_offsets(self):
-        self.start(1, log_cleaner_backoff_ms=100)
+        self.start(1, log_cleaner_backoff_ms=100, log_flush_offset_checkpoint_interval_ms=200)
         self.cluster.create_topic(
             "state", cleanup_policy="compact", segment_ms=100, min_cleanable_dirty_ratio=0.01)
 
@@ -329,20 +330,32 @@ class ThreeBrokers(UndeleteTestCase):
 
 @unittest.skipIf(SKIP_REASON, SKIP_REASON)
 class LowDisk(UndeleteTestCase):
-    def test_the_oldest_deleted_topic_is_released_when_the_disk_runs_low(self):
+    def setUp(self):
         self.cluster = Cluster(1, **SINGLE_NODE)
         self.nodes = self.cluster.nodes
         self.addCleanup(self.cluster.stop)
-        disk = SmallDisk(os.path.join(self.nodes[1].directory, "data"))
+        self.disk = disk = SmallDisk(os.path.join(self.nodes[1].directory, "data"))
         self.addCleanup(disk.unmount)
         self.cluster.start(LIMIT)
         self.addCleanup(self.nodes[1].kill)
         produce(self.cluster, "older", [{"value": os.urandom(MIB // 2)} for _ in range(24)])
+
+    def test_deleting_a_topic_frees_a_full_disk(self):
+        self.cluster.create_topic("other")
+        self.disk.fill()
+        producer = Producer(client_settings(self.cluster))
+        producer.produce("other", os.urandom(MIB // 2))
+        self.until("the full disk", lambda: "diskFull" in self.log(1))
+        self.delete("older")
+        self.assertEqual(producer.flush(LIMIT), 0)
+        self.assertEqual(len(self.read("other")), 1)
+
+    def test_the_oldest_deleted_topic_is_released_when_the_disk_runs_low(self):
         self.delete("older")
         values = self.fill("newer")
         self.delete("newer")
         self.stored(1, "newer")
-        disk.fill(leave=2 * MIB)
+        self.disk.fill(leave=2 * MIB)
         self.until("the release", lambda: [topic["name"] for topic in self.deleted()] == ["newer"])
         self.assertEqual(self.segments(1, "older"), [])
         self.undelete("newer")

@@ -87,7 +87,9 @@ extension Admin {
             case nil:
                 throw .rejected(
                     .resourceNotFound,
-                    message: "The topic was purged or deleted again during the undeletion.")
+                    message:
+                        "The topic was not undeleted, because its last copies were released or lost, "
+                        + "or because it was purged or deleted again in the meantime.")
             }
         }
         throw .timedOut(

@@ -118,6 +118,7 @@ package final class ControlPlane {
             self?.barrier.release()
         }
         publisher.published = { [weak self] in self?.deletedTopics.metadataPublished($0) }
+        deletedTopics.checkpointsRequested = { [weak self] in self?.checkpointsRequested?() }
         if let lifecycle { attachLifecycleManager(lifecycle) }
         quorum.start()
         snapshots.start()

@@ -11,9 +11,9 @@ internal import WireMessages
 /// The component that drives a broker's part in the retention and undeletion of topics (decisions 0154 and 0155).
 /// Confined to the metadata loop.
 ///
-/// It works in passes. A pass lets the shards advance their restores, lets the log directories release logs, and reports
-/// this broker's copies to the controller until the metadata contains that report. No pass runs while the cluster has
-/// no deleted topic.
+/// It works in passes. A pass lets the shards advance their restores, lets the log directories release logs, and
+/// reports this broker's copies to the controller until the metadata contains that report. No pass runs while the
+/// cluster has no deleted topic.
 final class DeletedTopicManager {
     private typealias Copy = DeletedTopicReport.PartitionCopy
 
@@ -32,6 +32,8 @@ final class DeletedTopicManager {
     private let storage: BrokerStorage
     private let appliedOffset: () -> Offset
     var brokerEpoch = BrokerEpoch.none
+    /// Called to request that the checkpoint files of the log directories be rewritten soon.
+    var checkpointsRequested: (() -> Void)?
     /// The deleted topics for which the metadata may not contain this broker's current report.
     private var unreported: Set<TopicID> = []
     private var commits: [DeletedTopicReport.TransactionCommit] = []
@@ -135,6 +137,7 @@ final class DeletedTopicManager {
         }
         for directory in storage.directories
         where !directory.isOffline && !directory.deletedLogs.isEmpty {
+            if directory.deletedLogs.awaitsCheckpoints(of: directory) { checkpointsRequested?() }
             directory.deletedLogs.scheduleSweep(
                 of: directory, on: node.world.fileSystem, log: node.log, retention: retention,
                 releasedEarly: { topic in me.post { $0.unreported.insert(topic) } })

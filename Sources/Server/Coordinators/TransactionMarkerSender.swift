@@ -91,7 +91,7 @@ final class TransactionMarkerSender {
         for leader in leaders.sorted() { flush(leader) }
     }
 
-    /// Asks the controller to record a commit marker whose topic is deleted, so that an undeletion can write the marker
+    /// Reports a commit marker whose topic is deleted to the controller, so that an undeletion can write the marker
     /// (decision 0156). Returns false while the marker must wait for that record.
     private func recordCommitInDeletedTopic(_ marker: Marker) -> Bool {
         let order = marker.transaction.order

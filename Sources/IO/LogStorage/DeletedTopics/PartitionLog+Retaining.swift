@@ -61,8 +61,8 @@ extension PartitionLog {
         }
     }
 
-    /// Recovers the retained log at `path`, gives it the ID of the restored topic, and closes it cleanly. Blocks on disk
-    /// I/O.
+    /// Recovers the retained log at `path`, gives it the ID of the restored topic, and closes it cleanly. Blocks on
+    /// disk I/O.
     ///
     /// - Parameter state: The offsets that the log had at the deletion, or nil if they were lost.
     /// - Returns: The offsets of the recovered log, which may be shorter than it was at the deletion.

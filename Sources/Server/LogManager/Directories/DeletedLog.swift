@@ -21,10 +21,12 @@ package struct DeletedLog: Sendable {
     package var state: DeletedLogState?
     package var location: Location
     package let deletedAt: Timestamp
-    /// The offset of the metadata image in which the topic was deleted. An older image says nothing about this log.
+    /// The offset of the metadata image in which the topic was deleted. An older image cannot release the log.
     package let metadataOffset: Offset
     /// True while a shard restores the log. The log is not released during that time.
     var isClaimed = false
+    /// True if an attempt to restore the log has failed. A later attempt tries again.
+    var hasFailedRestore = false
 
     package init(
         key: PartitionKey, name: TopicPartition, state: DeletedLogState?, location: Location,
@@ -40,8 +42,8 @@ package struct DeletedLog: Sendable {
 
     /// True if the log's files exist.
     package var hasFiles: Bool { location != .gone }
-    /// The log end offset at the deletion, or nil if it is unknown.
-    package var endOffset: Offset? { state?.logEndOffset }
+    /// The log end offset at the deletion, or nil if it is unknown or the log could not be read.
+    package var endOffset: Offset? { hasFailedRestore ? nil : state?.logEndOffset }
     /// The high watermark at the deletion, or zero if it is unknown.
     package var highWatermark: Offset { state?.highWatermark ?? .zero }
     /// The size of the log's segments in bytes, or zero if it is unknown or the files are gone.

@@ -23,7 +23,7 @@ package final class DeletedLogInventory: Sendable {
 
     private struct State {
         var topics: [TopicID: [Int32: DeletedLog]] = [:]
-        /// The logs that a newer log of the same partition has replaced. The next sweep releases them.
+        /// The logs that were replaced by a newer log, or whose removal is unfinished. The next sweep removes them.
         var replaced: [DeletedLog] = []
         var isSweepQueued = false
     }
@@ -57,15 +57,42 @@ package final class DeletedLogInventory: Sendable {
 
     /// Ends the reservation of a log that stays in the store.
     ///
-    /// - Parameter verified: The log's new offsets, if recovery has run.
-    package func endClaim(_ key: PartitionKey, verified: DeletedLogState? = nil) {
+    /// - Parameter verified: The offsets of the log after its recovery.
+    package func endClaim(_ key: PartitionKey, verified: DeletedLogState) {
         state.withLock { state in
             state.topics[key.topicID]?[key.partition]?.isClaimed = false
-            if let verified { state.topics[key.topicID]?[key.partition]?.state = verified }
+            state.topics[key.topicID]?[key.partition]?.state = verified
         }
     }
 
-    /// Removes a log from the list, because it was restored or its retention has ended.
+    /// Ends the reservation of a log that could not be restored.
+    ///
+    /// - Parameter hasFiles: False if someone has removed the log's files.
+    package func restoreFailed(_ key: PartitionKey, hasFiles: Bool) {
+        state.withLock { state in
+            guard var log = state.topics[key.topicID]?[key.partition] else { return }
+            log.isClaimed = false
+            log.hasFailedRestore = true
+            if !hasFiles {
+                state.replaced.append(log)
+                log.location = .gone
+            }
+            state.topics[key.topicID]?[key.partition] = log
+        }
+    }
+
+    /// Returns true if a log can be moved or released only after the checkpoint files have been rewritten.
+    package func awaitsCheckpoints(of directory: LogDirectoryHandle) -> Bool {
+        func round(of log: DeletedLog) -> Int? {
+            if case .renamed(_, let round) = log.location { round } else { nil }
+        }
+        let latest = state.withLock { state in
+            (state.topics.values.flatMap(\.values) + state.replaced).compactMap(round).max()
+        }
+        return latest.map { !directory.areStaleEntriesRemoved(since: $0) } ?? false
+    }
+
+    /// Removes a log from the list, because it was restored.
     package func remove(_ key: PartitionKey) {
         state.withLock { state in
             state.topics[key.topicID]?[key.partition] = nil
@@ -115,9 +142,9 @@ package final class DeletedLogInventory: Sendable {
 // MARK: - Sweeping
 
 extension DeletedLogInventory {
-    /// Schedules a sweep on the directory's background thread, unless one is already waiting. A sweep releases the logs
-    /// whose retention has ended, releases the oldest logs while the disk is low on space, and moves the other logs into
-    /// the store.
+    /// Schedules a sweep on the directory's background thread, unless a sweep is pending. A sweep releases the logs
+    /// whose retention has ended, releases the oldest logs while the disk is low on space, and moves the other logs
+    /// into the store.
     ///
     /// - Parameters:
     ///   - retention: Receives the most recently deleted log of a topic, and decides about all logs of that topic.

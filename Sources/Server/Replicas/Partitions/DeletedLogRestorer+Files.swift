@@ -59,7 +59,10 @@ extension DeletedLogRestorer {
             }
             try moveInPlace(restore, state, entry, in: directory)
         } catch {
-            directory.deletedLogs.endClaim(restore.source)
+            let store = SetAsideStore(in: directory.path, on: context.node.world.fileSystem)
+            directory.deletedLogs.restoreFailed(
+                restore.source,
+                hasFiles: !error.isNotFound || store.fileSystem.exists(store.logPath(of: entry)))
             restore.step = .finished(error.isNoSpace ? .unavailable : .unreadable)
             context.node.log.error(
                 "replicaRestoreFailed", ["partition": restore.name, "cause": error])

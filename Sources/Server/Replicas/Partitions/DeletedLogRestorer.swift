@@ -6,8 +6,8 @@ internal import Ports
 internal import ServerCore
 internal import Telemetry
 
-/// The component that retains a shard's logs when their topic is deleted, and puts them back when the topic is undeleted
-/// (decisions 0154 and 0155).
+/// The component that retains a shard's logs when their topic is deleted, and puts them back when the topic is
+/// undeleted (decisions 0154 and 0155).
 ///
 /// Its decisions depend only on the current metadata image and on the files. After a restart it therefore retains every
 /// log of a deleted topic that it finds, and starts an interrupted restore from the beginning.
@@ -123,7 +123,7 @@ package final class DeletedLogRestorer {
 
     // MARK: Undeletion
 
-    /// Cancels the restores that the new metadata image no longer asks for, and starts the restores of new attempts.
+    /// Cancels the restores that the new metadata image no longer requests, and starts the restores of new attempts.
     /// Call this before the replicas apply the image.
     ///
     /// - Parameter isReload: True if the image is a full reload. The broker then removes all logs of unknown topics, so
