@@ -39,6 +39,8 @@ package final class MetadataPublisher {
     var appliedOffsetAdvanced: (() -> Void)?
     /// Called after a published change that may make the controller request this broker's log ends (decision 0138).
     var logComparisonMayHaveStarted: (() -> Void)?
+    /// Called after a metadata update has been posted to the shards.
+    var published: ((MetadataDelta) -> Void)?
     private let lastOffset: Gauge
     private let lastTimestamp: Gauge
     private let failures: Counter
@@ -201,6 +203,7 @@ package final class MetadataPublisher {
         if !delta.brokers.isEmpty, image.allBrokers.contains(where: \.hasUnverifiedLogs) {
             logComparisonMayHaveStarted?()
         }
+        published?(delta)
     }
 
     /// Publishes ACLs independently of the image, because a combined node serves controller requests before its broker
