@@ -390,7 +390,10 @@ let connect: [Target] = [
 let console: [Target] = [
     module(
         "Diagnostics", in: "Console",
-        uses: ["Model", "TextFormats", "Coordination", "Platform", "Client", "ClientAdmin"],
+        uses: [
+            "Model", "TextFormats", "WireMessages", "Coordination", "Platform", "Client",
+            "ClientAdmin",
+        ],
         optimize: .buildTime),
     .target(
         name: "ConsoleAssets", path: "Sources/Console/ConsoleAssets",
@@ -726,7 +729,7 @@ let unitTests: [Target] = [
             "Bytes", "Model", "TextFormats", "Wire", "InternalRecords", "Records", "Cryptography",
             "Configuration", "Telemetry", "Metadata", "Platform", "ClientCore", "Client",
             "ClientAdmin", "ClientSetup", "Diagnostics", "ToolIO", "ToolKit", "AdminTools",
-            "GroupTools",
+            "GroupTools", "WireMessages",
             "ClientTools", "StorageTools", "NodeTools", "Tools", "TestSupport",
         ]),
     tests(

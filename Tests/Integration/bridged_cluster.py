@@ -5,7 +5,9 @@ then exist only inside that process's namespaces, and disappear with it.
 """
 
 import functools
+import os
 import subprocess
+import sys
 
 from cluster import Cluster
 
@@ -30,6 +32,21 @@ def missing_prerequisite():
     except FileNotFoundError:
         return "unshare is not installed"
     return f"network namespaces are not available: {probe.stderr.strip()}" if probe.returncode else None
+
+
+def isolated(test):
+    """Runs a test in a child process that was started with the `ISOLATED` prefix. Its module must run `unittest.main`."""
+    @functools.wraps(test)
+    def wrapper(self):
+        if os.environ.get("MARTLET_TEST_ISOLATED"):
+            return test(self)
+        if missing_prerequisite():
+            self.skipTest(missing_prerequisite())
+        child = subprocess.run(
+            [*ISOLATED, sys.executable, sys.modules[test.__module__].__file__, f"{type(self).__name__}.{test.__name__}"],
+            env={**os.environ, "MARTLET_TEST_ISOLATED": "1"}, capture_output=True, text=True)
+        self.assertEqual(child.returncode, 0, child.stdout + child.stderr)
+    return wrapper
 
 
 class BridgedCluster(Cluster):
@@ -58,6 +75,22 @@ class BridgedCluster(Cluster):
         """Reverts `cut_off`."""
         shell(" && ".join(
             f"ip -n n{source} neigh del {self.host(target)} dev eth0" for source, target in self.links(number)))
+
+    def block_broker_port(self, target, sources, only_new_connections=False):
+        """Drops the packets from the nodes `sources` to the broker port of `target`. All other traffic passes."""
+        # Byte 33 of a packet holds the TCP flags, and only the first packet of a connection has SYN without ACK.
+        flags = "match u8 0x02 0x12 at 33" if only_new_connections else ""
+        for source in sources:
+            tc = f"tc -n n{source}"
+            shell(f"({tc} qdisc show dev eth0 | grep -q prio || ({tc} qdisc add dev eth0 root handle 1: prio bands 4 "
+                  f"&& {tc} qdisc add dev eth0 parent 1:4 pfifo limit 0)) "
+                  f"&& {tc} filter add dev eth0 parent 1: protocol ip u32 match ip dst {self.host(target)} "
+                  f"match ip dport {self.port(target)} 0xffff {flags} flowid 1:4")
+
+    def unblock(self, sources):
+        """Reverts `block_broker_port`."""
+        for source in sources:
+            shell(f"tc -n n{source} qdisc del dev eth0 root")
 
     def links(self, number):
         return [link for other in self.nodes if other != number for link in ((number, other), (other, number))]

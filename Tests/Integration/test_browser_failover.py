@@ -1,5 +1,7 @@
 """The web console while brokers fail, recover and exchange replicas."""
 
+import time
+
 from browser import BrowserTestCase
 from cluster import Cluster, run
 from console_data import produce
@@ -88,6 +90,32 @@ class Failover(BrowserTestCase):
         browser.click("Elect preferred leaders")
         browser.submit("Elect leaders")
         self.broker_shows(1, "1 leader")
+
+    def test_the_page_warns_within_seconds_when_its_node_freezes(self):
+        self.open(self.cluster)
+        self.browser.shows("Healthy", ".page-title")
+        frozen_at = time.monotonic()
+        self.cluster.nodes[1].pause()
+        self.browser.element("[role=alert]")
+        self.assertLess(time.monotonic() - frozen_at, 12)
+        self.assertNotIn("Healthy", self.browser.text(".page-title"))
+        self.cluster.nodes[1].resume()
+        self.browser.shows("Healthy", ".page-title")
+
+    def test_killed_brokers_are_not_shown_as_up_while_the_quorum_cannot_fence_them(self):
+        self.create_topic("orders", "1:2:3,2:3:1,3:1:2")
+        self.open(self.cluster)
+        self.browser.shows("Healthy", ".page-title")
+        for number in (2, 3):
+            self.cluster.nodes[number].pause()
+        for number in (2, 3):
+            self.cluster.nodes[number].kill()
+        self.browser.shows("The metadata is", "[role=alert]")
+        for number in (2, 3):
+            self.broker_shows(number, "Unreachable")
+            self.broker_shows(number, "0 of 3 in sync")
+        self.browser.shows("Offline\n2", ".figures")
+        self.broker_shows(1, "Unconfirmed")
 
     def test_a_partition_without_a_leader_is_shown_as_offline(self):
         self.create_topic("single", "3")

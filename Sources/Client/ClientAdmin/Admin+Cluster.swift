@@ -13,6 +13,7 @@ extension Admin {
             var request = DescribeClusterRequest()
             request.endpointType = configuration.endpointType == .controllers ? 2 : 1
             request.includeFencedBrokers = includingFenced
+            request.unknownTaggedFields = [BrokerHealthReport.requestField]
             // Require a newer version only if a field that it added differs from its default.
             let minimumVersion: Int16 = includingFenced ? 2 : request.endpointType == 2 ? 1 : 0
             let response = try await send(request, versions: minimumVersion...2, within: remaining)
@@ -27,7 +28,8 @@ extension Admin {
             }
             return ClusterDescription(
                 clusterID: response.clusterID, controllerID: BrokerID(response.controllerID),
-                nodes: nodes.sorted { $0.id < $1.id })
+                nodes: nodes.sorted { $0.id < $1.id },
+                healthReport: BrokerHealthReport(in: response.unknownTaggedFields))
         }
     }
 

@@ -23,6 +23,7 @@ package final class ClusterView: Sendable {
     package let changes = ChangeDetector()
     package let deletedTopics: DeletedTopics
     private let clients: [Admin]
+    private let monitor: BrokerMonitor
 
     /// - Parameter lastModified: Returns the time of the latest metadata change on the node that serves the console.
     ///   Nil if there is no such node.
@@ -37,6 +38,7 @@ package final class ClusterView: Sendable {
             return Admin(limited, runtime: runtime)
         }
         (self.configuration, self.runtime) = (configuration, runtime)
+        monitor = BrokerMonitor(configuration, runtime: runtime)
         admin = client(timeout: .seconds(15))
         reader = client(timeout: brokerTimeout)
         deletedTopics = DeletedTopics(reader)
@@ -74,6 +76,21 @@ package final class ClusterView: Sendable {
             background, ages: RecordAges(reader), topology: topology, groups: groups)
     }
 
+    /// Returns the topology to show, and the observed state of its brokers.
+    ///
+    /// While the metadata is stale, no controller corrects it. The brokers that do not respond are then removed from
+    /// the leaders and ISRs, so that no page shows their replicas as healthy.
+    package func observedTopology() async throws(ClientError) -> (
+        topology: Topology, brokers: BrokerObservations
+    ) {
+        let topology = try await topology.value()
+        let brokers = await monitor.observe(topology)
+        return (
+            brokers.isMetadataStale ? topology.removingFromService(brokers.unreachable) : topology,
+            brokers
+        )
+    }
+
     /// Discards the cached topics and groups, after the user has changed them.
     package func invalidate() async {
         await topology.invalidate()
@@ -83,6 +100,7 @@ package final class ClusterView: Sendable {
     /// Stops sampling and closes all connections.
     package func close() async {
         await sampler.close()
+        await monitor.close()
         for client in clients { await client.close() }
     }
 }

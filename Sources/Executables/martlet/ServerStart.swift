@@ -22,6 +22,9 @@ enum ServerStart {
     static let usage =
         "usage: martlet server-start server.properties [--override property=value]..."
 
+    /// The division of the container's memory limit into the broker's budgets.
+    private static let memory = MemoryPlan(limit: CgroupMemoryLimit.current?.brokerProcessBytes)
+
     /// Runs the node and returns the process exit code.
     static func run(_ words: [String]) -> Int32 {
         guard let properties = properties(words) else { return 1 }
@@ -35,7 +38,7 @@ enum ServerStart {
         }
         guard StorageAutoFormatter.run(for: configuration, on: .linux()) else { return 1 }
         Signals.ignoreBrokenPipes()
-        HostProcess.keepFreedMemory()
+        if memory.isSmall { HostProcess.returnFreedMemory() } else { HostProcess.keepFreedMemory() }
         let metrics = Metrics()
         let writer: LogWriter
         do {
@@ -99,13 +102,15 @@ enum ServerStart {
         let logging = Logging(
             clock: { SystemClock.wall() }, sink: { writer.write($0) })
         let log = logging.log("network")
-        let transport = LinuxTransport { trouble in
+        let limits = TransportMemoryLimits(
+            fileBufferBytes: memory.fileBufferBytes, usesSmallSteps: memory.isSmall)
+        let transport = LinuxTransport(limits: limits) { trouble in
             log.write(.warn, "networkTrouble", peer: "listener", ["cause": "\(trouble)"])
         }
         try checkCompatibility(configuration, transport, log: logging.log("storage"))
         let metadataLoop = try EpollLoop(name: "metadata")
         var dataLoops: [EpollLoop] = []
-        for index in 0..<max(2, HostProcess.processorCount) {
+        for index in 0..<max(2, min(HostProcess.processorCount, memory.dataLoopsMax)) {
             dataLoops.append(try EpollLoop(name: "data-\(index)", sharesThreads: true))
         }
         let controllerLoop = try configuration.isController ? EpollLoop(name: "controller") : nil
@@ -127,7 +132,7 @@ enum ServerStart {
         }
         let console = try NodeConsole(configuration, log: logging.log("console"))
         let server = try BrokerServer.start(
-            configuration, world: world, logging: logging, metrics: metrics,
+            configuration, world: world, logging: logging, metrics: metrics, memory: memory,
             processStats: { processStats(since: startTime) },
             resolveVariables: { (properties) throws(ConfigError) in
                 try ConfigVariableResolver.resolve(properties)

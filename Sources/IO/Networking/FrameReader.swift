@@ -70,7 +70,7 @@ struct FrameReader {
         _ parts: UnsafeMutablePointer<iovec>, _ arena: inout SharedReadBuffer
     ) -> (count: Int32, size: Int) {
         arena.ensureFreeSpace()
-        var share = wasLong ? Self.arenaShareOfLarge : arena.freeSpace
+        var share = min(wasLong ? Self.arenaShareOfLarge : arena.freeSpace, arena.readBytesMax)
         var count: Int32 = 0
         var size = 0
         if storage != nil {

@@ -7,13 +7,17 @@ internal import Synchronization
 
 /// The `Transport` implementation backed by Linux sockets. Every loop passed to it must be an `EpollLoop`.
 public final class LinuxTransport: Transport {
-    private let services = SharedTransportState()
+    private let services: SharedTransportState
     private let report: @Sendable (ListenerProblem) -> Void
 
     /// Creates the transport.
     ///
     /// - Parameter report: Called on an event loop when a listener cannot accept connections.
-    public init(report: @escaping @Sendable (ListenerProblem) -> Void = { _ in }) {
+    public init(
+        limits: TransportMemoryLimits = .unlimited,
+        report: @escaping @Sendable (ListenerProblem) -> Void = { _ in }
+    ) {
+        services = SharedTransportState(limits: limits)
         self.report = report
     }
 

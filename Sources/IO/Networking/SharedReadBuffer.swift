@@ -13,6 +13,8 @@ struct SharedReadBuffer {
 
     private(set) var block = ByteStorage(capacity: SharedReadBuffer.blockSize)
     private(set) var used = 0
+    /// The maximum number of bytes that one read adds to the buffer.
+    var readBytesMax = SharedReadBuffer.blockSize
 
     /// Ensures that at least `freeSpaceMin` bytes are free for the next read.
     mutating func ensureFreeSpace() {

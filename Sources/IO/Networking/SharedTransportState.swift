@@ -8,8 +8,15 @@ final class SharedTransportState: Sendable {
     let resolver = Resolver()
     let failedAddresses = FailedAddresses()
     let diskReads = DiskReadPools()
+    let limits: TransportMemoryLimits
+    let fileBuffers: FileBufferBudget
 
     private let networks = Mutex<[ObjectIdentifier: EventLoopNetworkState]>([:])
+
+    init(limits: TransportMemoryLimits = .unlimited) {
+        self.limits = limits
+        fileBuffers = FileBufferBudget(limit: limits.fileBufferBytes)
+    }
 
     func network(of loop: any EventLoop) -> EventLoopNetworkState {
         guard let loop = loop as? EpollLoop else {
@@ -18,6 +25,7 @@ final class SharedTransportState: Sendable {
         return networks.withLock { networks in
             if let network = networks[ObjectIdentifier(loop)] { return network }
             let network = EventLoopNetworkState(loop)
+            network.arena.readBytesMax = limits.readBytesMax
             networks[ObjectIdentifier(loop)] = network
             return network
         }

@@ -76,11 +76,16 @@ extension TCPConnection {
                 return
             }
             switch queue.next {
-            case .nothing: return
+            case .nothing:
+                fileBuffer = nil
+                return
             case .bytes:
                 if let tls { sent += sendBytes(tls) } else { sent += sendBytes() }
             case .file(let file, let range):
-                let most = min(range.count, tls == nil ? Self.fileStepMax : Self.encryptedStepMax)
+                fileBuffer = nil
+                let most = min(
+                    range.count, services.limits.fileStepMax,
+                    tls == nil ? Self.fileStepMax : Self.encryptedStepMax)
                 let step = fileStep(of: most)
                 if file.isResident(at: range.offset, count: step) {
                     if tls == nil {
@@ -155,7 +160,9 @@ extension TCPConnection {
     }
 
     /// Reads cached file bytes into the send queue. Zero-copy is not possible, because TLS encrypts in user space.
-    private func readToEncrypt(_ file: OpenFileReference, at offset: Int64, count: Int) {
+    private func readToEncrypt(_ file: OpenFileReference, at offset: Int64, count wanted: Int) {
+        fileBuffer = services.fileBuffers.reserve(wanted)
+        let count = fileBuffer == nil ? min(wanted, FileBufferBudget.unreservedBytesMax) : wanted
         do throws(FileError) {
             let bytes = try file.read(at: offset, count: count)
             guard bytes.count == count else { return fileEndedEarly(file.path) }
@@ -216,8 +223,22 @@ extension TCPConnection {
         services.diskReads.run(device: device) { () throws(FileError) in
             try range.load(about: step, path: path, checked: checked, read)
         } _: { outcome in
-            self.network.loop.post {
-                self.handleDiskRead(outcome, path, wereChecked: range.check != nil)
+            var (kept, wereChecked) = (outcome, range.check != nil)
+            var reservation: FileBufferBudget.Reservation?
+            if case .success(let bytes) = outcome, bytes.count > FileBufferBudget.unreservedBytesMax
+            {
+                reservation = self.services.fileBuffers.reserve(bytes.count)
+                // Without memory, keep only the start. The rest is now verified and in the page cache.
+                if reservation == nil {
+                    kept = .success(bytes[0..<FileBufferBudget.unreservedBytesMax])
+                    wereChecked = false
+                }
+            }
+            // A slice would retain the whole buffer of the read.
+            if reservation == nil { kept = kept.map { $0.detached() } }
+            self.network.loop.post { [kept, wereChecked, reservation] in
+                if !self.isClosed { self.fileBuffer = reservation }
+                self.handleDiskRead(kept, path, wereChecked: wereChecked)
             }
         }
     }

@@ -72,6 +72,8 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     var isWritable = false
     var isFlushScheduled = false
     var isWaitingForDisk = false
+    /// The memory of the file data at the head of the send queue, if that data was read into memory.
+    var fileBuffer: FileBufferBudget.Reservation?
     var isCorked = false
     /// Whether a file transfer has failed with EAGAIN on this socket.
     var hasBeenFull = false
@@ -252,6 +254,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         handshakeTimer = nil
         dropSocket()
         queue.discardAll()
+        fileBuffer = nil
         reader = FrameReader(options.framing)
     }
 

@@ -65,6 +65,9 @@ public enum HostProcess {
         martlet_set_malloc_thresholds(freedMemoryKept, largeBlock)
     }
 
+    /// Configures the allocator to return freed memory to the kernel promptly, for a process with a small memory limit.
+    public static func returnFreedMemory() { martlet_set_malloc_thresholds(256 << 10, 32 << 10) }
+
     /// Makes the allocator reserve 256 MiB of address space, using huge pages if available. This suits long-running,
     /// single-threaded computations. Only pages that are used consume memory.
     public static func reserveHeap() { martlet_set_heap_growth(256 << 20) }

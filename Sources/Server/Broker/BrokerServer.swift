@@ -48,13 +48,14 @@ public final class BrokerServer: Sendable {
     /// Starts a node.
     ///
     /// - Parameters:
+    ///   - memory: The division of the process's memory limit into budgets.
     ///   - processStats: Returns operating system statistics of the process for `/metrics`, or nil if unavailable.
     ///   - resolveVariables: Replaces the config provider variables in dynamic configs.
     ///   - serving: Called once, on the metadata loop, when the node starts to serve.
     ///   - failed: Called with a message after a fatal error. The caller should print it and exit.
     public static func start(
         _ configuration: NodeConfiguration, world: NodeEnvironment, logging: Logging,
-        metrics: Metrics,
+        metrics: Metrics, memory: MemoryPlan = .unlimited,
         processStats: @escaping @Sendable () -> ProcessStats? = { nil },
         resolveVariables: @escaping PropertyResolver = { $0 },
         serving: @escaping @Sendable () -> Void,
@@ -69,8 +70,9 @@ public final class BrokerServer: Sendable {
             configuration, world: world, log: logging.log("storage"))
         let node = Node(
             configuration: configuration, world: world, clusterID: checked.clusterID,
-            logging: logging, metrics: metrics, security: security, processStats: processStats,
-            resolveVariables: resolveVariables)
+            logging: logging, metrics: metrics, security: security, memory: memory,
+            processStats: processStats, resolveVariables: resolveVariables)
+        node.logMemoryPlan()
         if let loadError = node.authConfig.loadError { throw StartError(loadError) }
         return try BrokerServer(node, checked, serving: serving, failed: failed)
     }

@@ -176,10 +176,10 @@ final class SocketServer: ListenerManager {
         let settings = configuration.settings
         let isLimited = configuration.limitsConnections(to: context)
         var options = SocketOptions(
-            framing: .lengthPrefixed(limit: configuration.requestMaxBytes),
+            framing: .lengthPrefixed(limit: node.requestSizeMax),
             tls: node.security.tls(of: context.name),
-            sendBufferBytes: settings.int("socket.send.buffer.bytes"),
-            receiveBufferBytes: settings.int("socket.receive.buffer.bytes"),
+            sendBufferBytes: node.socketBufferBytes("socket.send.buffer.bytes"),
+            receiveBufferBytes: node.socketBufferBytes("socket.receive.buffer.bytes"),
             backlog: settings.int("socket.listen.backlog.size"),
             idleTimeout: configuration.connectionsMaxIdle,
             rejectionThreshold: isLimited ? .rejectingClients : .rejectingAllConnections)

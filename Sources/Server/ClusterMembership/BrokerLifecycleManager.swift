@@ -75,6 +75,9 @@ package final class BrokerLifecycleManager {
     var appliedOffset: () -> Offset = { .none }
     /// Returns the reason why the quorum has no leader, if known.
     var quorumFailureCause: () -> String? = { nil }
+    /// Returns the results of this broker's attempts to connect to other brokers.
+    var peerReachability: () -> [BrokerID: PeerReachability] = { [:] }
+    private lazy var healthMonitor = HeartbeatHealthMonitor(node: node)
     /// The log directories that have failed since startup.
     var offlineDirectories: [DirectoryID] = []
     /// Returns the cordoned log directories, or nil if `metadata.version` does not support them (KIP-1066).
@@ -301,6 +304,7 @@ package final class BrokerLifecycleManager {
         request.offlineLogDirs = offlineDirectories.filter { $0 != .lost }.map(\.uuid)
         sentCordonedDirectories = currentCordonedDirectories
         request.cordonedLogDirs = sentCordonedDirectories?.map(\.uuid)
+        request.unknownTaggedFields.append(PeerReachabilityReport(peers: peerReachability()).field)
         let sentAt = loop.now
         channel.send(
             request, versions: Self.heartbeatVersions,
@@ -329,6 +333,9 @@ package final class BrokerLifecycleManager {
             } else {
                 lease.heartbeatSucceeded(sentAt: sentAt)
             }
+            healthMonitor.heartbeatSucceeded(
+                sentAt: sentAt, HeartbeatFeedback(in: response.unknownTaggedFields),
+                applied: appliedOffset())
             applyHeartbeatResponse(response)
             updateRegistration()
             if mustRepeat { sendHeartbeat() }
@@ -400,6 +407,7 @@ package final class BrokerLifecycleManager {
     /// Handles progress in metadata replay. Sends a heartbeat if the controller may be waiting for the new offset,
     /// or if the cordoned directories have changed.
     func appliedOffsetAdvanced() {
+        healthMonitor.offsetApplied(appliedOffset())
         if epoch != .none, appliedOffset().rawValue >= epoch.rawValue { node.isOpen = true }
         guard
             node.state == .recovery || isShuttingDown

@@ -39,6 +39,7 @@ package final class ControlPlane {
     package let barrier: MetadataBarrier
     package let forwarder: ForwardingManager
     package let isolationMonitor: IsolationMonitor?
+    private let peerProber: PeerProber?
     private let controllerRegistration: ControllerRegistrationManager?
     /// The log directories whose registration file is still being written. `whenPersisted` runs when all of these
     /// writes have finished.
@@ -96,6 +97,7 @@ package final class ControlPlane {
             appliedOffset: { publisher.appliedOffset })
         forwarder = ForwardingManager(node: node, channel: channel, barrier: barrier)
         isolationMonitor = IsolationMonitor(node: node, shards: shards) { publisher.image }
+        peerProber = PeerProber(node: node) { publisher.image }
         controllerRegistration = controller.map { _ in
             ControllerRegistrationManager(node: node, channel: channel) { publisher.image }
         }
@@ -118,6 +120,7 @@ package final class ControlPlane {
         snapshots.start()
         stalls.start()
         isolationMonitor?.start()
+        peerProber?.start()
     }
 
     /// Persists the incarnation ID and then registers the broker. Called when all logs are open.
@@ -134,6 +137,7 @@ package final class ControlPlane {
     private func attachLifecycleManager(_ lifecycle: BrokerLifecycleManager) {
         lifecycle.appliedOffset = { [weak self] in self?.publisher.appliedOffset ?? .none }
         lifecycle.quorumFailureCause = { [weak self] in self?.quorum.clusterIDMismatch }
+        lifecycle.peerReachability = { [weak self] in self?.peerProber?.results ?? [:] }
         lifecycle.cordonedDirectories = { [weak self] in self?.cordonedDirectories }
         lifecycle.registered = { [weak self] epoch in self?.registered(epoch) }
         publisher.dynamicConfigs.endpointsChanged = { [weak lifecycle] in lifecycle?.advertise($0) }

@@ -72,7 +72,9 @@ package final class PartitionGauges {
                 replicaManager.context.node.partialFrameBudget
             )
             let used = budget.used
-            requestBytes.set(Int64(used + partialFrames.used))
+            let reserves = [true, false].map(replicaManager.context.node.peerReserve)
+            let reserved = reserves.reduce(0) { $0 + $1.requests.used + $1.partialFrames.used }
+            requestBytes.set(Int64(used + partialFrames.used + reserved))
             let failed = replicaManager.storage.directories.filter(\.isOffline)
             offlineDirectories.set(Int64(failed.count))
             let cordoned = replicaManager.context.brokerSettings.cordonedLogDirs

@@ -20,11 +20,14 @@ package struct RequestScope {
         self.connection = connection
     }
 
-    /// Marks the connection as another node's, which exempts it from the `RequestBudget`, and exempts this request from
-    /// the request quota. Handlers of inter-node requests call this. It has no effect if ACLs deny CLUSTER_ACTION to
-    /// the client.
-    package func markAsFromNode() {
+    /// Marks the connection as another node's, which moves it to a `PeerReserve`, and exempts this request from the
+    /// request quota. Handlers of inter-node requests call this. It has no effect if ACLs deny CLUSTER_ACTION to the
+    /// client.
+    ///
+    /// - Parameter hasCurrentEpoch: True if the request carries the current epoch of a registered broker.
+    package func markAsFromNode(hasCurrentEpoch: Bool = false) {
         guard access?.isAllowed(.clusterAction) != false else { return }
+        if hasCurrentEpoch { connection?.identity.isVerifiedFollower = true }
         connection?.isFromNode = true
         context.quota?.isExempt = true
     }
@@ -49,7 +52,8 @@ package struct RequestScope {
             return try Request(from: &reader, version: context.version)
         }
         let (request, entries): (Request, Int) = try RequestEntryLimits.decode(
-            context.body, version: context.version)
+            context.body, version: context.version,
+            memoryMax: shard.context.node.memory.requestEntryBytes)
         charge(entries: entries)
         return request
     }

@@ -20,6 +20,10 @@ package struct ClientIdentity {
     package var software = ClientSoftware.unknown
     /// False for a connection that was accepted over the limit (`ProvisionalConnections`).
     var countsTowardsLimit = true
+    /// The connection's place in the node's connection count or in a `PeerReserve`.
+    var slot: ConnectionCounter.Slot?
+    /// True if the peer has sent a Fetch request with the current epoch of a registered broker.
+    package var isVerifiedFollower = false
 }
 
 /// SASL authentication, which a client must complete before the node serves its other requests.
@@ -173,7 +177,7 @@ extension ClientConnection {
             }
             identity.principal = authenticated.principal
             identity.isTokenAuthenticated = authenticated.isTokenAuthenticated
-            connection.setFrameLimit(server.context.node.configuration.requestMaxBytes)
+            connection.setFrameLimit(server.context.node.requestSizeMax)
             server.listenerMetrics.authenticationSucceeded(isReauthentication: isReauthentication)
         case .rejected(_, let cause): recordAuthenticationFailure(cause)
         }

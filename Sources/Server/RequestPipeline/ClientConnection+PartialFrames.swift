@@ -9,75 +9,107 @@ struct PartialFrame {
     /// own request timeout has expired by then.
     static let timeout = Duration.seconds(30)
 
-    /// The size in bytes of the largest partial frame that is exempt from the `RequestBudget` when the peer may be
-    /// another node but is not verified yet.
+    /// The size in bytes of the largest partial frame that may use the reserve of unverified peers.
     static let unverifiedPeerBytesMax = 1 << 20
 
+    /// The frame's progress in its budget. The transitions are new → waiting → charged and new → charged.
+    enum State: Equatable {
+        /// The frame has not requested memory, because another limit keeps the connection from reading.
+        case new
+        case waiting
+        case charged(at: Instant)
+    }
+
     let byteCount: Int
-    let startedAt: Instant
-    /// True if the frame is charged to the `RequestBudget`. False while the connection is queued for memory.
-    var isCharged = false
+    let budget: RequestBudget
+    var state = State.new
+
+    var isCharged: Bool { if case .charged = state { true } else { false } }
 }
 
 /// Memory accounting for partial frames, which have a separate `RequestBudget`. A frame that has been admitted can
 /// always finish, unless it exceeds `PartialFrame.timeout` while other connections wait for memory.
 extension ClientConnection {
     package func frameStarted(frameOf byteCount: Int, on connection: any Connection) {
-        guard !isClosed, !isExempt(frameOf: byteCount), let budget = server.partialFrameBudget
-        else { return }
-        partialFrame = PartialFrame(byteCount: byteCount, startedAt: connection.loop.now)
-        if !budget.isFull || !waitForMemory(for: budget) { chargePartialFrame(in: budget) }
-        armPartialFrameTimer()
+        guard !isClosed else { return }
+        partialFrame = PartialFrame(byteCount: byteCount, budget: budget(forFrameOf: byteCount))
         updateFlowControl()
     }
 
-    /// Returns true if a partial frame is exempt from the `RequestBudget`. Frames from a verified node are always
-    /// exempt. Small frames are also exempt if the peer only claims to be a node, or if they arrive on a controller
-    /// listener, so that the quorum does not depend on the budget.
-    private func isExempt(frameOf byteCount: Int) -> Bool {
-        guard byteCount <= PartialFrame.unverifiedPeerBytesMax else { return isFromNode == true }
-        return mayBeFromNode || server.listener.kind == .controller
+    /// Returns the budget for a partial frame. The usual frames of other nodes have budgets of their own, so that
+    /// replication and the quorum do not depend on clients.
+    private func budget(forFrameOf byteCount: Int) -> RequestBudget {
+        let isSmall = byteCount <= PartialFrame.unverifiedPeerBytesMax
+        if server.listener.kind == .controller {
+            return isSmall
+                ? server.context.node.controllerSmallFrameBudget : server.partialFrameBudget
+        }
+        guard isSmall || identity.isVerifiedFollower else { return server.partialFrameBudget }
+        return peerReserve?.partialFrames ?? server.partialFrameBudget
     }
 
-    private func waitForMemory(for budget: RequestBudget) -> Bool {
-        let bound = LoopBound(self, on: connection.loop)
-        return budget.enqueueWaiter { bound.post { $0.admitPartialFrame(by: budget) } }
+    /// Requests memory for the partial frame, if there is one. Returns false while the frame waits for memory.
+    func admitPartialFrame() -> Bool {
+        guard let frame = partialFrame else { return true }
+        guard frame.state == .new else { return frame.isCharged }
+        let (budget, byteCount) = (frame.budget, frame.byteCount)
+        if budget.isFull {
+            partialFrame?.state = .waiting
+            let bound = LoopBound(self, on: connection.loop)
+            let isQueued = budget.enqueueWaiter(acquiring: byteCount) {
+                bound.post { $0.memoryAcquired(byteCount, from: budget) }
+            }
+            if isQueued { return false }
+        }
+        budget.acquire(byteCount)
+        markPartialFrameAsCharged()
+        return true
     }
 
-    private func chargePartialFrame(in budget: RequestBudget) {
-        guard let partialFrame, !partialFrame.isCharged else { return }
-        budget.acquire(partialFrame.byteCount)
-        self.partialFrame?.isCharged = true
-    }
-
-    private func admitPartialFrame(by budget: RequestBudget) {
-        chargePartialFrame(in: budget)
+    private func memoryAcquired(_ byteCount: Int, from budget: RequestBudget) {
+        // A connection does not read while its frame waits, so the frame is gone only if the connection has closed.
+        guard partialFrame?.state == .waiting else { return budget.release(byteCount) }
+        markPartialFrameAsCharged()
         budget.resumeNextWaiter()
         updateFlowControl()
     }
 
-    /// Releases the memory of the partial frame. Called when the frame is complete or the connection has closed.
-    func releasePartialFrame() {
-        guard let partialFrame else { return }
-        self.partialFrame = nil
-        if partialFrame.isCharged { server.partialFrameBudget?.release(partialFrame.byteCount) }
+    private func markPartialFrameAsCharged() {
+        partialFrame?.state = .charged(at: connection.loop.now)
+        armPartialFrameTimer()
+    }
+
+    /// Ends the partial frame, if there is one. The frame keeps its memory until `releaseCompletedFrame` is called.
+    func partialFrameCompleted() {
+        guard let frame = partialFrame.take() else { return }
+        releaseCompletedFrame()
+        completedFrame = frame
+    }
+
+    /// Releases the memory of the completed frame. Called when its request has started or the connection has closed.
+    func releaseCompletedFrame() {
+        guard let frame = completedFrame.take(), frame.isCharged else { return }
+        frame.budget.release(frame.byteCount)
     }
 
     /// Arms the timeout check. All frames of a connection share one timer, because most frames complete quickly.
     private func armPartialFrameTimer() {
-        guard !isPartialFrameTimerArmed, let partialFrame else { return }
+        guard !isPartialFrameTimerArmed, case .charged(let chargedAt)? = partialFrame?.state else {
+            return
+        }
         isPartialFrameTimerArmed = true
         let end = max(
-            partialFrame.startedAt + PartialFrame.timeout,
-            connection.loop.now + PartialFrame.timeout / 8)
+            chargedAt + PartialFrame.timeout, connection.loop.now + PartialFrame.timeout / 8)
         connection.loop.scheduleTimer(at: end) { [weak self] in self?.checkPartialFrameTimeout() }
     }
 
     private func checkPartialFrameTimeout() {
         isPartialFrameTimerArmed = false
-        guard !isClosed, let partialFrame else { return }
-        let isOverdue = connection.loop.now - partialFrame.startedAt >= PartialFrame.timeout
-        guard partialFrame.isCharged, isOverdue, server.partialFrameBudget?.isFull == true else {
+        guard !isClosed, let partialFrame, case .charged(let chargedAt) = partialFrame.state else {
+            return
+        }
+        guard connection.loop.now - chargedAt >= PartialFrame.timeout, partialFrame.budget.isFull
+        else {
             return armPartialFrameTimer()
         }
         server.listenerMetrics.requestRejected()

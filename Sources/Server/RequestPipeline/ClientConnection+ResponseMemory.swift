@@ -32,7 +32,7 @@ extension ClientConnection {
     func updateResponseCharge() {
         unread.update(unsent: connection.unsentByteCount)
         let held = unread.memory + waitingBytes
-        let size = held < ResponseBudget.smallMax ? 0 : held
+        let size = held < server.responseBudget.unchargedMax ? 0 : held
         guard size != chargedBytes else { return }
         let hasGrown = size > chargedBytes
         chargedBytes = size

@@ -58,14 +58,14 @@ package final class ClientConnection: ConnectionHandler {
     private var isExpensive = false
     private var isReading = true
     /// True while the connection is queued for memory in the node's `RequestBudget`.
-    private var isWaitingForMemory = false
+    var isWaitingForMemory = false
     /// True if the requests show that the peer is another node. Nil while the peer has sent only ApiVersions and SASL
     /// requests.
     package var isFromNode: Bool? {
         didSet {
             guard let provisionalPool else { return }
             if isFromNode == true {
-                provisionalPool.remove(self)
+                provisionalPool.admitToReserve(self)
             } else {
                 provisionalPool.reject(self)
             }
@@ -81,6 +81,8 @@ package final class ClientConnection: ConnectionHandler {
     private var isResumeScheduled = false
     /// The large frame that is currently being received, if any.
     var partialFrame: PartialFrame?
+    /// The large frame that has been received but not started. It keeps its memory until it starts.
+    var completedFrame: PartialFrame?
     var isPartialFrameTimerArmed = false
     package private(set) var isClosed = false
     /// True while the connection starts the last of the requests that it has received.
@@ -136,8 +138,8 @@ package final class ClientConnection: ConnectionHandler {
     package func connected(_ connection: any Connection) {}
 
     package func received(_ frames: [SharedBytes], on connection: any Connection) {
-        releasePartialFrame()
-        startRequests(frames)
+        partialFrameCompleted()
+        startRequests(server.copiesRequests ? frames.map(Self.detachedIfSmall) : frames)
     }
 
     /// Starts the requests in `frames` until the connection reaches one of its limits, and queues the rest.
@@ -151,7 +153,9 @@ package final class ClientConnection: ConnectionHandler {
             return updateFlowControl()
         }
         for (index, frame) in frames.enumerated() where !isClosed {
-            guard heldFrames.isEmpty, canStartRequest, index == 0 || !isExpensive else {
+            guard heldFrames.isEmpty, canStartRequest, index == 0 || !isExpensive,
+                hasRequestMemory(for: frame, inFlight: slots.count)
+            else {
                 heldFrames += frames[index...]
                 break
             }
@@ -228,6 +232,7 @@ package final class ClientConnection: ConnectionHandler {
         isClosed = true
         slots = []
         parkedFetches = []
+        self.identity.slot = nil
         releaseResponseMemory()
         server.listenerMetrics.connectionClosed()
         return true
@@ -326,14 +331,20 @@ package final class ClientConnection: ConnectionHandler {
     }
 
     func updateFlowControl() {
-        if chargedBytes > 0 || unread.memory + waitingBytes >= ResponseBudget.smallMax {
+        if chargedBytes > 0 || unread.memory + waitingBytes >= server.responseBudget.unchargedMax {
             updateResponseCharge()
         }
         let canStartRequest = canStartRequest
-        if canStartRequest, !heldFrames.isEmpty { scheduleResume() }
+        if heldFrames.isEmpty {
+            releaseCompletedFrame()
+        } else if canStartRequest,
+            hasRequestMemory(for: heldFrames[0], inFlight: slots.count) || !waitForRequestMemory()
+        {
+            scheduleResume()
+        }
         let shouldRead =
             canStartRequest && heldFrames.isEmpty && !hasFailedAuthentication
-            && partialFrame?.isCharged != false && checkRequestBudget()
+            && hasMemoryToRead()
         guard shouldRead != isReading, !isClosed else { return }
         isReading = shouldRead
         connection.setReading(shouldRead)
@@ -352,25 +363,13 @@ package final class ClientConnection: ConnectionHandler {
         if connection.loop.now >= mutedUntil, !isClosed { updateFlowControl() }
     }
 
-    /// Returns true if the node's `RequestBudget` allows more requests. Otherwise queues the connection for memory.
-    private func checkRequestBudget() -> Bool {
-        guard !isWaitingForMemory else { return false }
-        guard !mayBeFromNode, let budget = server.budget, budget.isFull else { return true }
-        let bound = LoopBound(self, on: connection.loop)
-        isWaitingForMemory = budget.enqueueWaiter { bound.post { $0.resumeReading(by: budget) } }
-        return !isWaitingForMemory
-    }
-
-    /// True if the peer is another node or claims to be one. Such connections are exempt from the `RequestBudget`.
-    var mayBeFromNode: Bool {
-        isFromNode ?? (identity.software.name == PeerAPIVersions.softwareName)
-    }
-
-    private func resumeReading(by budget: RequestBudget) {
+    /// Continues with the queued requests, or with reading, after the connection has waited for request memory.
+    func resumeAfterWaitingForMemory() {
         isWaitingForMemory = false
-        updateFlowControl()
-        // Resume the next connection only after the read that `updateFlowControl` may have started.
-        connection.loop.post { budget.resumeNextWaiter() }
+        if heldFrames.isEmpty || isResumeScheduled { return updateFlowControl() }
+        let frames = heldFrames
+        heldFrames = []
+        startRequests(frames)
     }
 
     package func drained(_ connection: any Connection) { updateFlowControl() }
@@ -393,7 +392,7 @@ package final class ClientConnection: ConnectionHandler {
         heldFrames = []
         releaseResponseMemory()
         provisionalPool?.remove(self)
-        releasePartialFrame()
+        releaseRequestMemory()
         completeParkedFetches()
         parkedFetches = []
         server.listenerMetrics.connectionClosed()

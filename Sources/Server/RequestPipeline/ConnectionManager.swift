@@ -95,10 +95,23 @@ package final class ConnectionManager {
             mayBeBroker && context.node.configuration.limitsConnections(to: listener)
             && context.node.world.transport.descriptorPressure >= .rejectingClients
         let address = PeerAddress.host(of: connection.peer)
+        let node = context.node
+        let slot =
+            listener.kind == .broker
+            ? node.brokerConnections.acquire(limit: node.connectionsMax) : nil
         let cause: ConnectionRejection? =
-            usesDescriptorReserve
-            ? .descriptors : connectionRejection(ofConnectionFrom: address, by: listener)
-        guard let rejection = cause else { return makeHandler() }
+            if usesDescriptorReserve {
+                .descriptors
+            } else if listener.kind == .broker, slot == nil {
+                .memoryLimit
+            } else {
+                connectionRejection(ofConnectionFrom: address, by: listener)
+            }
+        guard let rejection = cause else {
+            let handler = makeHandler()
+            handler.identity.slot = slot
+            return handler
+        }
         guard mayBeBroker, provisionalConnections.reserveSlot() else {
             recordRejection(rejection, of: connection.peer, by: listener)
             return nil

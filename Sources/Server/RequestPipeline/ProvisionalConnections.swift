@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Metadata
 internal import Model
 internal import Ports
 internal import ServerCore
@@ -11,7 +12,7 @@ internal import Wire
 ///
 ///     silent ──ApiVersions with a broker's client id──► announced ──inter-broker request──► admitted
 ///
-/// Any other request, a timeout or an eviction rejects the connection.
+/// Any other request, a timeout or an eviction rejects the connection. So does a full `PeerReserve` (decision 0153).
 final class ProvisionalConnections {
     /// The upper bound on the number of provisional connections per event loop.
     static let capacityMax = 128
@@ -78,7 +79,22 @@ final class ProvisionalConnections {
         return true
     }
 
-    /// Removes a provisional connection that has closed or whose peer is verified as a broker.
+    /// Moves a provisional connection that has sent an inter-broker request to its `PeerReserve`, or rejects the
+    /// connection if that reserve is full.
+    func admitToReserve(_ connection: ClientConnection) {
+        let context = connection.server.context
+        let isVerified = connection.identity.isVerifiedFollower
+        let otherBrokers = max(context.image.allBrokers.count - 1, 1)
+        let limit = otherBrokers * context.node.reservedConnectionsPerBroker(isVerified: isVerified)
+        let reserve = context.node.peerReserve(isVerified: isVerified)
+        guard let slot = reserve.connections.acquire(limit: limit) else {
+            return reject(connection)
+        }
+        connection.identity.slot = slot
+        remove(connection)
+    }
+
+    /// Removes a provisional connection that has closed or has been admitted.
     func remove(_ connection: ClientConnection) { _ = takeEntry(of: connection) }
 
     /// Closes a provisional connection and counts the rejection.

@@ -18,6 +18,9 @@ public final class RequestContext: Sendable {
         case envelope(@Sendable (SharedBytes?) -> Void)
     }
 
+    /// The estimated memory of a request in flight in addition to its frame: this object and a delayed operation.
+    static let overheadBytes = 2 << 10
+
     public let header: RequestHeader
     /// The request's body, after the header.
     public let body: SharedBytes
@@ -65,7 +68,7 @@ public final class RequestContext: Sendable {
         responseFilter = nil
         self.onRedirect = onRedirect
         self.budget = budget
-        budget?.acquire(frame.count)
+        budget?.acquire(frame.count + Self.overheadBytes)
         self.header = header
         self.body = body
         self.frame = frame
@@ -94,7 +97,13 @@ public final class RequestContext: Sendable {
         self.responseFilter = (by: responseFilter, of: original)
     }
 
-    deinit { budget?.release(frame.count + entryBytes) }
+    deinit { budget?.release(frame.count + Self.overheadBytes + entryBytes) }
+
+    /// True if more than half of the budget to which this request is charged is in use.
+    package var isBudgetHalfUsed: Bool {
+        if let responseFilter { return responseFilter.of.isBudgetHalfUsed }
+        return budget.map { $0.used > $0.limit / 2 } ?? false
+    }
 
     /// The memory that is charged for the decoded entries of the request, in addition to its frame.
     var entryBytes: Int {
@@ -130,7 +139,8 @@ public final class RequestContext: Sendable {
             let version = version ?? header.requestApiVersion
             switch try encodeOrMeasureResponse(
                 response, version: version, correlationID: header.correlationID,
-                retainedMax: ResponseBudget.smallMax, sizeMax: responseBudget?.responseMax ?? .max)
+                retainedMax: responseBudget?.unchargedMax ?? ResponseBudget.smallMax,
+                sizeMax: responseBudget?.responseMax ?? .max)
             {
             case .frame(let frame): respond(pieces: [.bytes(frame)])
             case .measured(let size): try respond(response, version: version, ofSize: size)
@@ -176,7 +186,8 @@ public final class RequestContext: Sendable {
             connection.reportLimitExceeded(
                 .responseSize,
                 "The \(self.header.apiKey) response would exceed \(limit) bytes. "
-                    + "Request fewer resources at once, or raise socket.request.max.bytes.")
+                    + "Request fewer resources at once, or raise socket.request.max.bytes "
+                    + "and the memory limit.")
             connection.complete(.close, for: self, slot: slot)
         }
     }

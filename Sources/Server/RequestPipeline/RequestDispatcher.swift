@@ -1,4 +1,5 @@
 package import Bytes
+internal import Configuration
 internal import Model
 internal import Ports
 package import ServerCore
@@ -28,7 +29,9 @@ package final class RequestDispatcher {
     /// The budget for requests in flight. Nil on controller listeners, because other requests wait for the controller.
     let budget: RequestBudget?
     /// The memory budget for partially received requests. Broker and controller listeners have separate budgets.
-    let partialFrameBudget: RequestBudget?
+    let partialFrameBudget: RequestBudget
+    /// True if requests are copied out of the loop's read buffer, so that a small delayed request does not retain it.
+    let copiesRequests: Bool
     let responseBudget: ResponseBudget
     let scheduler: TimeSliceScheduler
 
@@ -49,6 +52,7 @@ package final class RequestDispatcher {
         responseBudget =
             listener.kind == .broker
             ? context.node.responseBudget : context.node.controllerResponseBudget
+        copiesRequests = context.node.memory.isSmall
         scheduler = context.timeSliceScheduler
     }
 
@@ -75,7 +79,7 @@ package final class RequestDispatcher {
             peer: connection.peer, principal: principal,
             isTokenAuthenticated: connection.identity.isTokenAuthenticated,
             receivedAt: context.loop.now,
-            origin: origin, budget: budget, responseBudget: responseBudget,
+            origin: origin, budget: connection.requestBudget, responseBudget: responseBudget,
             reservation: reservation, quota: quota)
         guard let quota else { return try dispatcher.dispatch(request, connection: connection) }
         try quota.measureDispatch { () throws(RequestError) in
@@ -109,6 +113,16 @@ package final class RequestDispatcher {
             ])
     }
 
+    private func invalidFrameCause(_ length: Int64, on connection: ClientConnection) -> String {
+        let node = context.node
+        guard length > node.requestSizeMax, length <= node.configuration.requestMaxBytes else {
+            return InvalidFrameDiagnosis.likelyCause(
+                length, beforeAuthentication: connection.isUnauthenticated)
+        }
+        return "The node's memory limit allows requests of at most \(node.requestSizeMax) bytes. "
+            + "Send smaller requests, or raise the memory limit."
+    }
+
     func connectionClosed(_ connection: ClientConnection, _ reason: CloseReason) {
         connectionManager.connectionClosed(connection)
         connectionManager.clientRefresher.unregister(connection)
@@ -128,8 +142,7 @@ package final class RequestDispatcher {
                 .warn, "invalidFrame", peer: PeerAddress.host(of: connection.peer),
                 [
                     "peer": connection.peer, "listener": listener.name, "length": length,
-                    "cause": InvalidFrameDiagnosis.likelyCause(
-                        length, beforeAuthentication: connection.isUnauthenticated),
+                    "cause": invalidFrameCause(length, on: connection),
                 ])
         case .failed(let error) where error.kind == .insecure:
             listenerMetrics.connectionRejected(.tlsHandshake)
@@ -174,7 +187,7 @@ extension RequestError {
         case .malformedHeader(let error): "malformed request header: \(error)"
         case .malformedBody(let api, .tooManyElements):
             "The \(api) request has more than \(RequestEntryLimits.limit(of: api)) entries, or too many "
-                + "entries for the length of its names. Split it into smaller requests."
+                + "entries for the length of its names or for the memory limit. Split it into smaller requests."
         case .malformedBody(let api, let error): "malformed \(api) request: \(error)"
         case .unmappedSubject(let subject):
             "No rule in ssl.principal.mapping.rules matches the certificate subject \(subject)."

@@ -51,18 +51,19 @@ package enum RequestEntryLimits {
 
     /// Decodes a request body and returns it with its number of entries.
     ///
+    /// - Parameter memoryMax: The memory that the decoded entries may take. A small value lowers the limits.
     /// - Throws: `tooManyElements` if the request exceeds a limit on entries, or another error if it is malformed
     ///   or its strings exceed a `UnicodeNormalizationBudget`.
     package static func decode<Request: RequestMessage>(
-        _ body: SharedBytes, version: Int16
+        _ body: SharedBytes, version: Int16, memoryMax: Int = .max
     ) throws(DecodeError) -> (request: Request, entries: Int) {
-        let limit = limit(of: Request.apiKey)
+        let limit = min(limit(of: Request.apiKey), memoryMax / memoryPerEntry)
         var reader = ByteReader(body, elementBudget: limit)
         reader.normalizationBudget = UnicodeNormalizationBudget()
         let request = try Request(from: &reader, version: version)
         let entries = limit - reader.elementBudget
         guard
-            entries * reader.longestString <= flattenedBytesMax
+            entries * reader.longestString <= min(flattenedBytesMax, memoryMax)
                 || withLongValues.contains(Request.apiKey)
         else { throw .tooManyElements }
         return (request, entries)

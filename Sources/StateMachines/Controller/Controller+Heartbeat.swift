@@ -14,6 +14,8 @@ public struct BrokerHeartbeat: Sendable {
     /// The log directories that accept no new replicas (cordoned, KIP-1066), or nil if the broker's version does not
     /// report them.
     public var cordonedDirectories: [DirectoryID]?
+    /// The results of the broker's attempts to connect to other brokers (decision 0150).
+    public var peers: [BrokerID: PeerReachability] = [:]
 
     public init(
         broker: BrokerID, epoch: BrokerEpoch, metadataOffset: Offset, wantsFence: Bool = false,
@@ -36,6 +38,8 @@ public struct BrokerHeartbeatReply: Hashable, Sendable {
     public let isCaughtUp: Bool
     public let isFenced: Bool
     public let shouldShutDown: Bool
+    /// True if the other brokers cannot connect to this broker (decision 0150).
+    public var isUnreachable = false
 
     public init(isCaughtUp: Bool, isFenced: Bool, shouldShutDown: Bool) {
         self.isCaughtUp = isCaughtUp
@@ -66,14 +70,17 @@ extension Controller {
         guard active != nil else { throw notControllerError }
         active?.liveness.recordHeartbeat(
             request.broker, at: now, metadataOffset: request.metadataOffset)
+        recordReachability(request)
 
         var draft = draft
         updateDirectories(request, of: broker, in: &draft)
         let next = nextState(of: broker, request)
         transition(broker, to: next, in: &draft)
-        let reply = BrokerHeartbeatReply(
+        moveLeadersFromUnreachableBrokers(in: &draft, now: now)
+        var reply = BrokerHeartbeatReply(
             isCaughtUp: isCaughtUp(broker, request),
             isFenced: next == .fenced || next == .stopping, shouldShutDown: next == .stopping)
+        reply.isUnreachable = unreachableBrokers.contains(broker.id)
         return ControllerResult(draft.records, reply)
     }
 

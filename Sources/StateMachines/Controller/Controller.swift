@@ -44,6 +44,7 @@ public struct Controller: Sendable {
     struct ActiveState: Sendable {
         let term: Term
         var liveness = BrokerHeartbeatManager()
+        var reachability = BrokerReachabilityTracker()
         var timers: ControllerTimers
         var balancer: BalancerSession
         /// The offset of the last appended record that is not committed yet, or nil if all records are committed.
@@ -61,7 +62,11 @@ public struct Controller: Sendable {
     public var lastPendingOffset: Offset? { active?.lastPending }
 
     /// A working copy of the latest metadata image, in which an operation collects its records.
-    var draft: MetadataDraft { MetadataDraft(from: image, defaults: defaults) }
+    var draft: MetadataDraft {
+        var draft = MetadataDraft(from: image, defaults: defaults)
+        draft.unreachableBrokers = unreachableBrokers
+        return draft
+    }
 }
 
 // MARK: - The committed log

@@ -152,6 +152,25 @@ struct ConnectionBackpressureTests {
         #expect(transport.isReading)
     }
 
+    @Test(arguments: [false, true])
+    func `a large request waits until its budget has memory, also if it comes from another node`(
+        isFromNode: Bool
+    ) throws {
+        let (transport, connection) = connect()
+        connection.isFromNode = isFromNode
+        let budget = isFromNode ? node.peerReserve(isVerified: false).requests : node.requestBudget
+        budget.acquire(budget.limit)
+        let request = try encodeRequest(
+            ApiVersionsRequest(), version: 0, correlationID: 1,
+            clientID: Identifier(
+                String(repeating: "x", count: ClientConnection.smallRequestBytesMax))
+        ).suffix(from: 4)
+        connection.received([request], on: transport)
+        #expect(transport.responseCount == 0 && !transport.isReading)
+        budget.release(budget.limit)
+        #expect(transport.responseCount == 1 && transport.isReading)
+    }
+
     /// Without a memory budget for partial frames, a few unauthenticated clients that never finish sending a request
     /// could exhaust the node's memory.
     @Test
@@ -188,13 +207,16 @@ struct ConnectionBackpressureTests {
 
     @Test
     func
-        `a client that claims to be a cluster node bypasses the memory budget only for small requests`()
+        `a client that claims to be a cluster node uses the peers' reserve only for small requests`()
     {
         let (transport, connection) = connect()
         connection.identity.software = ClientSoftware(
             name: PeerAPIVersions.softwareName, version: "1")
         connection.frameStarted(frameOf: PartialFrame.unverifiedPeerBytesMax, on: transport)
         #expect(node.partialFrameBudget.used == 0)
+        #expect(
+            node.peerReserve(isVerified: false).partialFrames.used
+                == PartialFrame.unverifiedPeerBytesMax)
         connection.received([], on: transport)
         connection.frameStarted(frameOf: PartialFrame.unverifiedPeerBytesMax + 1, on: transport)
         #expect(node.partialFrameBudget.used == PartialFrame.unverifiedPeerBytesMax + 1)

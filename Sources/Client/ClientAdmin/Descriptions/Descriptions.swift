@@ -1,5 +1,6 @@
 public import ClientCore
 public import Model
+public import WireMessages
 
 /// A broker or controller in a cluster description.
 public struct NodeDescription: Hashable, Sendable {
@@ -17,6 +18,8 @@ public struct ClusterDescription: Hashable, Sendable {
     public let controllerID: BrokerID
     /// The cluster's brokers or controllers, sorted by node ID.
     public let nodes: [NodeDescription]
+    /// The responding server's report of its own health, or nil if the server runs Apache Kafka.
+    public var healthReport: BrokerHealthReport?
 }
 
 /// One partition of a topic.

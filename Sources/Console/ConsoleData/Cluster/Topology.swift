@@ -48,6 +48,8 @@ package struct Topology: Sendable {
     private let topicIndexes: [Identifier: Int]
     /// The user's operations on the cluster resource, as a bit for each `AclOperation` (KIP-430).
     private let clusterOperations: Int32
+    /// The health report of the broker that supplied the metadata, or nil if that broker runs Apache Kafka.
+    let source: (report: BrokerHealthReport, receivedAt: Instant)?
 
     package subscript(name: Identifier) -> Topic? { topicIndexes[name].map { topics[$0] } }
 
@@ -85,7 +87,38 @@ extension Topology {
             time: SystemClock.wall(), clusterID: cluster.clusterID,
             brokers: brokers(of: cluster, metadata, topics), topics: topics,
             version: String(UInt(bitPattern: topics.hashValue), radix: 36), topicIndexes: indexes,
-            clusterOperations: cluster.clusterAuthorizedOperations)
+            clusterOperations: cluster.clusterAuthorizedOperations,
+            source: BrokerHealthReport(in: cluster.unknownTaggedFields).map {
+                ($0, SystemClock.monotonic())
+            })
+    }
+
+    /// Returns the topology in which the brokers `failed` neither lead a partition nor are in an ISR. An active
+    /// controller would make this change itself, and would also elect new leaders.
+    func removingFromService(_ failed: Set<Int32>) -> Topology {
+        guard !failed.isEmpty else { return self }
+        let topics = topics.map { topic in
+            let partitions = topic.partitions.map { partition in
+                Partition(
+                    leader: failed.contains(partition.leader) ? -1 : partition.leader,
+                    leaderEpoch: partition.leaderEpoch, replicas: partition.replicas,
+                    isr: partition.isr.filter { !failed.contains($0) })
+            }
+            return Topic(
+                name: topic.name, id: topic.id, isInternal: topic.isInternal, partitions: partitions
+            )
+        }
+        let brokers = brokers.map { broker in
+            guard failed.contains(broker.id) else { return broker }
+            var broker = broker
+            (broker.leaderCount, broker.outOfSyncCount) = (0, broker.replicaCount)
+            return broker
+        }
+        return Topology(
+            time: time, clusterID: clusterID, brokers: brokers, topics: topics,
+            version: version + failed.sorted().map { "-\($0)" }.joined(),
+            topicIndexes: topicIndexes,
+            clusterOperations: clusterOperations, source: source)
     }
 
     private static func describeCluster(
@@ -94,6 +127,7 @@ extension Topology {
         var request = DescribeClusterRequest()
         request.includeClusterAuthorizedOperations = true
         request.includeFencedBrokers = true
+        request.unknownTaggedFields = [BrokerHealthReport.requestField]
         do {
             return try await admin.send(request, versions: 2...2).message
         } catch .unsupportedVersion {

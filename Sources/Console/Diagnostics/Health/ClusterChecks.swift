@@ -7,8 +7,9 @@ package enum ClusterChecks {
     /// Runs all checks and returns their findings, with causes before their consequences.
     package static func findings(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let checks = [
-            quorumLoss, checkListeners, checkIsolatedBrokers, checkLogDirectories, checkQuorum,
-            unknownTopics, checkOfflinePartitions,
+            quorumLoss, checkListeners, checkIsolatedBrokers, checkAgreement, checkLogDirectories,
+            checkQuorum,
+            checkLaggingVoters, unknownTopics, checkOfflinePartitions,
             checkUnderReplicatedPartitions, checkReplicationSettings, checkClockSkew,
         ]
         return checks.flatMap { $0(snapshot) }

@@ -1,6 +1,7 @@
 package import Client
 package import ClientAdmin
 package import Model
+internal import WireMessages
 
 /// A snapshot of a running cluster's state, which is the input of the checks in `ClusterChecks`.
 package struct ClusterSnapshot: Sendable {
@@ -58,6 +59,8 @@ package struct ClusterSnapshot: Sendable {
     package var reachability: [BrokerID: Reachability] = [:]
     /// Brokers that respond to clients but cannot reach the active controller.
     package var isolatedBrokers: [BrokerID] = []
+    /// The responses of the servers, from which the checks determine whether the servers agree.
+    var views: [ServerView] = []
     package var topics: [Topic] = []
     /// The error that prevented listing or describing the topics.
     package var topicsFailure: ClientError?
@@ -68,7 +71,7 @@ package struct ClusterSnapshot: Sendable {
     /// The largest record timestamp of each partition for which a broker returned one.
     package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []
     /// The local wall-clock time at which the quorum and the record timestamps were queried.
-    var now: Timestamp
+    package var now: Timestamp
 
     /// The broker configs that specify a number of replicas.
     package static let replicaSettings = [
@@ -78,6 +81,18 @@ package struct ClusterSnapshot: Sendable {
         "min.insync.replicas", "transaction.state.log.min.isr",
         "share.coordinator.state.topic.min.isr",
     ]
+
+    /// The age of the metadata in this snapshot, as the broker that supplied it reports. Nil if the broker runs Apache
+    /// Kafka, or if it has never confirmed its metadata with a controller.
+    package var metadataAge: Duration? { cluster.healthReport?.metadataAge }
+
+    /// A line that states the source and the age of the metadata, or nil if the source runs Apache Kafka.
+    package var metadataSummary: String? {
+        guard let report = cluster.healthReport else { return nil }
+        let age = report.metadataAge.map { "\($0.tenthsOfSeconds) s old" } ?? "of unknown age"
+        return "Metadata: from broker \(report.brokerID.rawValue), \(age)"
+            + (report.isMetadataStale ? " (stale)" : "")
+    }
 
     /// The unfenced brokers.
     package var unfencedBrokers: [NodeDescription] { cluster.nodes.filter { !$0.isFenced } }

@@ -32,6 +32,7 @@ extension HealthAssessment {
             suspected =
                 brokers.filter { $0.check != "fenced-broker" }
                 + ClusterChecks.checkIsolatedBrokers(snapshot)
+                + ClusterChecks.checkAgreement(snapshot)
                 + ClusterChecks.excessiveReplicationConfigs(snapshot, snapshot.cluster.nodes.count)
             fenced = brokers.filter { $0.check == "fenced-broker" }
             unavailable =

@@ -38,6 +38,16 @@ package struct ProbeRound: Sendable {
         return found
     }
 
+    /// The responses of all servers that described their cluster, whichever cluster that is.
+    private var views: [ServerView] {
+        addresses.compactMap { address in
+            guard case .success(let cluster)? = clusters[address] else { return nil }
+            var view = ServerView(address: address, cluster: cluster)
+            if case .success(let quorum)? = quorums[address] { view.quorum = quorum }
+            return view
+        }
+    }
+
     /// The servers whose DescribeCluster request failed.
     var failures: [Failure] {
         addresses.compactMap { address in
@@ -86,6 +96,7 @@ package struct ProbeRound: Sendable {
         guard let source else { return nil }
         var snapshot = ClusterSnapshot(cluster: source.cluster, now: now)
         snapshot.quorum = quorums[source.address] ?? .failure(.closed)
+        snapshot.views = views
         for node in snapshot.unfencedBrokers {
             let reachability = reachability(
                 of: node, failingFor: failingFor[node.address] ?? .zero, snapshot)

@@ -15,7 +15,7 @@ extension Call {
     private static let catchUpMax = 200
 
     func cluster() async throws -> HTTPResponse {
-        let topology = try await view.topology.value()
+        let (topology, observed) = try await view.observedTopology()
         // DescribeQuorum stalls while no controller is active, which is when this route matters most.
         let quorum =
             topology.allowsOnCluster(.describe)
@@ -27,7 +27,9 @@ extension Call {
             object([
                 "id": broker.id, "host": broker.address?.host,
                 "port": broker.address.map { Int($0.port) }, "rack": broker.rack,
-                "state": broker.isUp ? "up" : "down", "leaders": broker.leaderCount,
+                "state": observed.state(of: broker.id).rawValue,
+                "problem": observed.problems[broker.id],
+                "leaders": broker.leaderCount,
                 "replicas": broker.replicaCount, "outOfSync": broker.outOfSyncCount,
                 "size": sample?.sizes.ofBrokers[broker.id],
                 "recordsPerSecond": sample.map { $0.brokerRates[broker.id] ?? 0 },
@@ -42,12 +44,29 @@ extension Call {
             "controllerId": quorum.flatMap { $0.leaderID == .none ? nil : $0.leaderID },
             "brokers": brokers, "quorum": quorum.map(Self.json), "totals": totals,
             "quorumForbidden": !topology.allowsOnCluster(.describe),
+            "metadata": Self.json(ofMetadataIn: observed),
             "minInSync": await minInSync(of: topology),
             "history": Self.throughput(history) { $0.cluster },
         ])
         // The partitions are most of the response, so the optimized module writes them.
         let topics = try parameters.optionalText("since") == version ? "null" : topology.topicsJSON
         return HTTPResponse(jsonText: head.text().dropLast() + ",\"topics\":" + topics + "}")
+    }
+
+    /// Returns how current the console's data is. Every page polls this route.
+    func health() async throws -> JSONValue {
+        let observed = try await view.observedTopology().brokers
+        return object([
+            "metadata": Self.json(ofMetadataIn: observed),
+            "unreachableBrokers": observed.unreachable.sorted(),
+        ])
+    }
+
+    private static func json(ofMetadataIn observed: BrokerObservations) -> JSONValue {
+        object([
+            "ageMs": observed.metadataAge?.inMilliseconds, "isStale": observed.isMetadataStale,
+            "hasDiverged": observed.hasDivergedMetadata,
+        ])
     }
 
     /// Returns the `min.insync.replicas` of the under-replicated topics, as far as they are known without delay.
@@ -72,6 +91,7 @@ extension Call {
         }
         return object([
             "leaderId": quorum.leaderID, "epoch": quorum.leaderEpoch.rawValue,
+            "inactiveVoters": quorum.absentVoters + quorum.laggingVoters.map(\.id),
             "highWatermark": quorum.highWatermark, "voters": quorum.voters.map(json),
             "observers": quorum.observers.map(json),
         ])
@@ -145,19 +165,21 @@ extension Call {
 
     func doctor() async throws -> JSONValue {
         var examined = object([:])
+        var (time, metadataAge) = (SystemClock.wall(), Duration?.none)
         let findings: [HealthFinding]
         switch try await identity.doctor.value() {
         case .rejected(let error): throw error
         case .unreachable(let failures): findings = [ClusterChecks.noResponseFinding(failures)]
         case .snapshot(let snapshot):
             findings = ClusterChecks.findings(snapshot)
+            (time, metadataAge) = (snapshot.now, snapshot.metadataAge)
             examined = object([
                 "brokers": snapshot.cluster.nodes.count, "topics": snapshot.topics.count,
                 "partitions": snapshot.partitions.count,
             ])
         }
         return object([
-            "time": SystemClock.wall(), "examined": examined,
+            "time": time, "examined": examined, "metadataAgeMs": metadataAge?.inMilliseconds,
             "findings": findings.sorted { $0.severity > $1.severity }.map(Self.json),
         ])
     }

@@ -7,7 +7,7 @@ internal import TextFormats
 /// The routes about topics.
 extension Call {
     func topics() async throws -> JSONValue {
-        let topology = try await view.topology.value()
+        let topology = try await view.observedTopology().topology
         let sample = await view.sampler.usage().sample
         let visible = await visibleGroups()
         let topics = topology.topics.map { topic in
@@ -27,7 +27,8 @@ extension Call {
     }
 
     func topic() async throws -> JSONValue {
-        let topic = try await topic(named: try parameters.name("name")).topic
+        let listed = try await self.topic(named: try parameters.name("name")).topic
+        let topic = try await view.observedTopology().topology[listed.name] ?? listed
         let name = topic.name
         let starts = await PartitionValues.offsets(.earliest, of: [topic], using: view.reader)
         let ends = await PartitionValues.offsets(.latest, of: [topic], using: view.reader)

@@ -65,6 +65,7 @@ struct Route: Sendable {
                 "GET", "/api/\(path)", Route(effect: .read) { .init(json: try await run($0)) })
         }
         router.add("GET", "/api/cluster", Route(effect: .read) { try await $0.cluster() })
+        get("health") { try await $0.health() }
         get("timeline") { try await $0.timeline() }
         get("doctor") { try await $0.doctor() }
         router.add(

@@ -32,6 +32,12 @@ extension Settings {
                 "How often the controller checks for partitions that their preferred replica "
                     + "does not lead."),
             .int(
+                "broker.unreachable.timeout.ms", 6000, valid: .atLeast(-1),
+                "Martlet only. How long this broker's connections to another broker must fail before it "
+                    + "reports that broker as unreachable. The controller moves leadership away from a "
+                    + "broker that most of its peers report. At least 4000 is used. -1 disables the reports."
+            ),
+            .int(
                 "leader.isolation.timeout.ms", 1500, valid: .atLeast(-1),
                 "Martlet only. How long a leader without a lease waits for a Fetch request from "
                     + "an in-sync follower before it redirects its clients. At least three times "

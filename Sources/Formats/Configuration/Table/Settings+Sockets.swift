@@ -50,7 +50,7 @@ extension Settings {
             .long(
                 "queued.max.request.bytes", -1,
                 "Maximum bytes of client requests in memory before the broker stops reading. -1 "
-                    + "means 256 MiB."),
+                    + "means 256 MiB, or less under a container's memory limit."),
             .int(
                 "queued.max.requests", 500, valid: .atLeast(1),
                 "Size of Kafka's request queue. Martlet accepts it, but has no such queue and "
@@ -64,7 +64,8 @@ extension Settings {
             ),
             .int(
                 "socket.request.max.bytes", 104_857_600, valid: .atLeast(1),
-                "Maximum request size. A larger request closes the connection."),
+                "Maximum request size. A larger request closes the connection. A container's "
+                    + "memory limit can lower this size."),
             .int(
                 "socket.send.buffer.bytes", -1,
                 "Socket send buffer size, or -1 for the kernel's automatic tuning."),

@@ -27,7 +27,9 @@ enum FetchHandler {
         let version = scope.context.version
         let reader = FetchClient(
             request, version: version, listener: scope.context.listener.name)
-        if reader.isFollower { scope.markAsFromNode() }
+        if case .follower(let id, let epoch) = reader {
+            scope.markAsFromNode(hasCurrentEpoch: shard.context.image.broker(id)?.epoch == epoch)
+        }
         // A follower's fetch or a session close completes the waiting fetches on this connection. Other consumer
         // fetches do not, because a consumer with several fetches in flight would then poll in a busy loop.
         if reader.isFollower || request.sessionEpoch == -1 && request.sessionID != 0 {
@@ -50,7 +52,7 @@ enum FetchHandler {
             reader: reader,
             isByNode: reader.isFollower || request.replicaState.replicaEpoch >= 0,
             minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
-            deadline: shard.context.loop.now + .milliseconds(waitMs(of: request, shard)),
+            deadline: shard.context.loop.now + .milliseconds(waitMs(of: request, scope.context)),
             quota: scope.context.quota)
         let (context, connection) = (scope.context, scope.connection)
         if let sessionOwner, sessionOwner != shard.context.index {
@@ -72,11 +74,10 @@ enum FetchHandler {
     /// waiting fetch keeps its request memory, so long waits could otherwise stop the node from reading requests.
     static let memoryPressureWaitMs: Int64 = 500
 
-    private static func waitMs(of request: FetchRequest, _ shard: Shard) -> Int64 {
+    private static func waitMs(of request: FetchRequest, _ context: RequestContext) -> Int64 {
         let requestedMs = max(Int64(request.maxWaitMs), 0)
         guard requestedMs > memoryPressureWaitMs else { return requestedMs }
-        let budget = shard.context.node.requestBudget
-        return budget.used > budget.limit / 2 ? memoryPressureWaitMs : requestedMs
+        return context.isBudgetHalfUsed ? memoryPressureWaitMs : requestedMs
     }
 
     /// Serves a Fetch request on the event loop that holds its fetch session. Returns the operation if it is delayed.

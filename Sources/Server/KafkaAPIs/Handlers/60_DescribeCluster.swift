@@ -4,6 +4,7 @@ internal import Model
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
+internal import Wire
 internal import WireMessages
 
 /// The handler for DescribeCluster (v0 to v2), which returns the cluster ID and the brokers (KIP-700).
@@ -44,6 +45,9 @@ enum DescribeClusterHandler {
         let name = scope.context.listener.name
         if request.includeClusterAuthorizedOperations {
             response.clusterAuthorizedOperations = scope.access.clusterOperations
+        }
+        if request.unknownTaggedFields.contains(where: { $0.tag == BrokerHealthReport.tag }) {
+            response.unknownTaggedFields.append(shard.context.healthReport.field)
         }
         if request.endpointType == brokersType {
             response.controllerID = shard.context.advertisedController(on: name).rawValue

@@ -1,5 +1,7 @@
+internal import ClusterMembership
 internal import Controller
 internal import KRaftServer
+internal import Metadata
 internal import Model
 internal import WireMessages
 
@@ -13,19 +15,27 @@ enum BrokerHeartbeatHandler {
         _ request: BrokerHeartbeatRequest, version: Int16, _ driver: ControllerDriver,
         completion: @escaping (BrokerHeartbeatResponse) -> Void
     ) {
-        let heartbeat = BrokerHeartbeat(
+        var heartbeat = BrokerHeartbeat(
             broker: BrokerID(request.brokerID), epoch: BrokerEpoch(request.brokerEpoch),
             metadataOffset: Offset(request.currentMetadataOffset), wantsFence: request.wantFence,
             wantsShutdown: request.wantShutDown,
             offlineDirectories: request.offlineLogDirs.map { DirectoryID($0) },
             cordonedDirectories: request.cordonedLogDirs.map { $0.map { DirectoryID($0) } })
-        driver.heartbeat(heartbeat) { outcome in
+        let report = PeerReachabilityReport(in: request.unknownTaggedFields)
+        heartbeat.peers = report?.peers ?? [:]
+        driver.heartbeat(heartbeat) { [unowned driver] outcome in
             var response = BrokerHeartbeatResponse()
             switch outcome {
             case .success(let reply):
                 response.isCaughtUp = reply.isCaughtUp
                 response.isFenced = reply.isFenced
                 response.shouldShutDown = reply.shouldShutDown
+                if report != nil {
+                    let feedback = HeartbeatFeedback(
+                        committedOffset: driver.image.position.lastOffset,
+                        isUnreachable: reply.isUnreachable)
+                    response.unknownTaggedFields.append(feedback.field)
+                }
             case .failure(let error): response.errorCode = error.code
             }
             completion(response)

@@ -124,7 +124,8 @@ final class LogCleaner {
         let loadFactor = settings.number("log.cleaner.io.buffer.load.factor")
         let share = context.node.cleaningMemory.reserve(
             dirtiness.mapBytes(loadFactor: loadFactor),
-            of: settings.int("log.cleaner.dedupe.buffer.size"))
+            of: min(
+                settings.int("log.cleaner.dedupe.buffer.size"), context.node.memory.cleanerBytes))
         // No memory is available. A later check selects the log again.
         guard let share else { return }
         let resources = CleanerResources(

@@ -106,7 +106,8 @@ extension Partition {
         // A coordinator's batch is uncompressed and must be appended in this loop iteration.
         if !part.isFromCoordinator {
             config.maxDecompressedBytes = min(
-                config.maxDecompressedBytes, OffloadedValidationQueue.inlineDecompressedBytesMax)
+                config.maxDecompressedBytes, OffloadedValidationQueue.inlineDecompressedBytesMax,
+                context.node.memory.inlineDecompressedBytesMax)
         }
         return config
     }

@@ -58,7 +58,10 @@ extension RecordAppender {
     ) {
         validationQueue.open(part.key)
         validationQueue.setValidating(true, part.key)
-        let rules = partition.settings.validation(produceVersion: batch.version)
+        var limited = partition.settings.validation(produceVersion: batch.version)
+        limited.maxDecompressedBytes = min(
+            limited.maxDecompressedBytes, context.node.memory.decompressedBytesMax)
+        let rules = limited
         let schemas = partition.settings.schemas
         let (now, me, node) = (
             context.loop.wallTime, LoopBound(self, on: context.loop), context.node

@@ -1,6 +1,7 @@
 internal import Configuration
 internal import LogManager
 internal import LogStorage
+internal import Metadata
 internal import Model
 internal import Ports
 internal import Replication
@@ -10,6 +11,19 @@ internal import WireMessages
 
 /// Builds fetch requests. Within a session, a request lists only the partitions that changed.
 extension ReplicaFetcher {
+    /// The limit on the size of a response. Under a memory limit, the fetchers for all leaders, loops and directories
+    /// share `MemoryPlan.replicaFetchBytes`.
+    private var responseMaxBytes: Int32 {
+        let node = context.node
+        guard node.memory.limit != nil else { return node.fetchSettings.responseMaxBytes }
+        let fetcherCount =
+            max(context.image.allBrokers.count - 1, 1) * node.world.dataLoops.count
+            * max(node.configuration.logDirectories.count, 1)
+        return min(
+            node.fetchSettings.responseMaxBytes,
+            Int32(clamping: node.memory.replicaFetchBytes / fetcherCount))
+    }
+
     func nextRequest() -> FetchRequest {
         let settings = context.node.fetchSettings
         var request = FetchRequest()
@@ -23,7 +37,7 @@ extension ReplicaFetcher {
         let directory = members.values.first?.partition.directory
         let isFull = directory?.isFull == true || directory?.isStalled == true
         let least = Int32(FetchParams.fullDiskMaxBytes)
-        request.maxBytes = isFull ? least : max(settings.responseMaxBytes, least + 1)
+        request.maxBytes = isFull ? least : max(responseMaxBytes, least + 1)
         request.sessionID = sessionID
         request.sessionEpoch = sessionEpoch
         if sessionID != 0 { sessionEpoch = sessionEpoch == .max ? 1 : sessionEpoch + 1 }

@@ -34,7 +34,9 @@ extension FetchSessionManager {
         }
         // A follower can learn of many new partitions before its leader does.
         let unknown = isFollower ? [] : added.filter(isUnknown)
-        let nodeMax = FetchSessionLimits.partitionsMax * (isFollower ? 2 : 1)
+        let consumerMax = min(
+            FetchSessionLimits.partitionsMax, context.node.memory.fetchSessionPartitionsMax)
+        let nodeMax = consumerMax * (isFollower ? 2 : 1)
         let isAllowed =
             sessions.partitionCount + added.count <= nodeMax / context.node.world.dataLoops.count
             && !added.contains(where: hasLongName)

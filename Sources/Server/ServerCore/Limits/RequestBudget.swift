@@ -4,13 +4,13 @@ internal import Synchronization
 ///
 /// A request is charged for the lifetime of its `RequestContext`, including waits for replication or for records,
 /// because its bytes stay in memory that long. At the limit the node stops reading from clients. Their connections
-/// queue up and resume one at a time as memory becomes available. Usage can exceed the limit by the size of one read,
-/// and by the first read of a new connection.
+/// queue up and resume one at a time as memory becomes available. Usage can exceed the limit by one request per event
+/// loop, and by two small requests per connection.
 ///
-/// Connections from other nodes are always read, because their requests let client requests complete. This prevents
-/// deadlock: client requests wait for coordinators, transaction markers, followers and controllers; coordinators and
-/// markers wait for followers; and followers wait for nothing. A request that waits for other clients has a timeout.
-/// Regardless of the limit, each connection from a node may hold `ClientConnection.inFlightBytesMax` plus one request.
+/// Requests from other nodes are charged to a `PeerReserve` instead, because they let client requests complete. This
+/// prevents deadlock: client requests wait for coordinators, transaction markers, followers and controllers;
+/// coordinators and markers wait for followers; and followers wait for nothing. A request that waits for other clients
+/// has a timeout.
 public final class RequestBudget: Sendable {
     /// The limit in bytes if `queued.max.request.bytes` is -1.
     static let defaultLimit = 256 << 20
@@ -19,13 +19,14 @@ public final class RequestBudget: Sendable {
         var used = 0
         /// The callbacks of the waiting connections, oldest first. Entries before `head` are removed when the queue
         /// drains.
-        var waiters: [(@Sendable () -> Void)?] = []
+        var waiters: [(bytes: Int, resume: @Sendable () -> Void)?] = []
         var head = 0
 
-        /// Dequeues the callback of the oldest waiting connection.
+        /// Dequeues the callback of the oldest waiting connection, and charges the bytes that it waited for.
         mutating func next() -> (@Sendable () -> Void)? {
             guard head < waiters.count else { return nil }
-            let resume = waiters[head]
+            let resume = waiters[head]?.resume
+            used += waiters[head]?.bytes ?? 0
             waiters[head] = nil
             head += 1
             if head == waiters.count {
@@ -68,10 +69,14 @@ public final class RequestBudget: Sendable {
 
     /// Queues `resume`, which is called once, on any thread, when memory is available. Returns false, without queuing,
     /// if memory is available now.
-    public func enqueueWaiter(_ resume: @escaping @Sendable () -> Void) -> Bool {
+    ///
+    /// - Parameter bytes: The bytes that the budget acquires for the waiter before it calls `resume`.
+    public func enqueueWaiter(acquiring bytes: Int = 0, _ resume: @escaping @Sendable () -> Void)
+        -> Bool
+    {
         state.withLock { state in
             guard state.used >= limit else { return false }
-            state.waiters.append(resume)
+            state.waiters.append((bytes, resume))
             return true
         }
     }

@@ -37,6 +37,8 @@ public final class ResponseBudget: Sendable {
 
     /// The size in bytes of the largest response. Records in fetch responses are limited by `fetch.max.bytes` instead.
     public let responseMax: Int
+    /// The value of `smallMax` for this budget. It is lower on a node with little memory.
+    public let unchargedMax: Int
     let limit: Int
     public let copyLimit: Int
     let evictionLimit: Int
@@ -44,7 +46,11 @@ public final class ResponseBudget: Sendable {
     private let usedBytes = Atomic<Int>(0)
     private let waiters = Mutex(Waiters())
 
-    init(limit: Int = defaultLimit, responseMax: Int = defaultResponseMax) {
+    init(
+        limit: Int = defaultLimit, responseMax: Int = defaultResponseMax,
+        unchargedMax: Int = smallMax
+    ) {
+        self.unchargedMax = unchargedMax
         self.limit = limit
         self.responseMax = responseMax
         copyLimit = limit / 4
@@ -85,8 +91,9 @@ public final class ResponseBudget: Sendable {
         resume: @escaping @Sendable (ResponseReservation) -> Void
     ) -> Bool {
         let counted = max(requestBytes, Self.waitingBytesMin)
+        let waitingMax = min(Self.waitingBytesMax, max(limit, 4 << 20))
         let isQueued = waiters.withLock { waiters in
-            guard waiters.requestBytes + counted <= Self.waitingBytesMax else { return false }
+            guard waiters.requestBytes + counted <= waitingMax else { return false }
             waiters.requestBytes += counted
             let position = waiters.list.firstIndex { $0.size <= size } ?? waiters.list.count
             waiters.list.insert(

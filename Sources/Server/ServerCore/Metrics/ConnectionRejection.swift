@@ -3,6 +3,7 @@ public enum ConnectionRejection: String, CaseIterable, Sendable {
     case connectionLimit = "connection_limit"
     case creationRate = "connection_creation_rate"
     case descriptors = "file_descriptors"
+    case memoryLimit = "memory_limit"
     case tlsHandshake = "tls_handshake"
 
     /// A description of why the connection was rejected, for the log message.
@@ -12,6 +13,8 @@ public enum ConnectionRejection: String, CaseIterable, Sendable {
         case .creationRate: "connection_creation_rate"
         case .descriptors:
             "Most file descriptors are in use. Raise the limit (ulimit -n) or set max.connections.per.ip."
+        case .memoryLimit:
+            "The node has as many connections as its memory limit allows. Raise the memory limit."
         case .tlsHandshake: "The TLS handshake failed."
         }
     }

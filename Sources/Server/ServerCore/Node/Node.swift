@@ -33,12 +33,21 @@ public final class Node: Sendable {
     public let descriptorLimit: Int
     /// The ports that the listeners have bound, by listener name.
     public let boundPorts = Mutex<[String: UInt16]>([:])
+    /// The division of the process's memory limit into budgets.
+    public let memory: MemoryPlan
+    /// The connections to the broker listeners, of which the memory plan allows `connectionsMax`.
+    public let brokerConnections = ConnectionCounter()
+    public let connectionsMax: Int
+    let followerReserve: PeerReserve
+    let unverifiedPeerReserve: PeerReserve
     /// The memory budget for received client requests.
     public let requestBudget: RequestBudget
     /// The memory budget for requests that are still being received. It has the same size as `requestBudget`.
     public let partialFrameBudget: RequestBudget
     /// The budget for large incomplete frames on controller listeners.
     public let controllerPartialFrameBudget: RequestBudget
+    /// The budget for the other incomplete frames on controller listeners, so that large frames cannot delay them.
+    public let controllerSmallFrameBudget: RequestBudget
     /// The memory budget for responses on broker listeners that clients have not read yet.
     public let responseBudget: ResponseBudget
     /// The response memory budget for controller listeners. It is separate so that a broker's clients cannot exhaust
@@ -83,7 +92,7 @@ public final class Node: Sendable {
     public init(
         configuration: NodeConfiguration, world: NodeEnvironment, clusterID: String,
         logging: Logging,
-        metrics: Metrics, security: NodeSecurity,
+        metrics: Metrics, security: NodeSecurity, memory: MemoryPlan = .unlimited,
         processStats: @escaping @Sendable () -> ProcessStats? = { nil },
         resolveVariables: @escaping PropertyResolver = { $0 }
     ) {
@@ -102,15 +111,25 @@ public final class Node: Sendable {
             threads: configuration.settings.int("group.coordinator.background.threads"))
         descriptorLimit = processStats().map { Int(clamping: $0.openFilesMax) } ?? .max
         let bytesMax = configuration.settings.int("queued.max.request.bytes")
+        let requestSizeMax = memory.limit == nil ? configuration.requestMaxBytes : 0
         requestBudget = RequestBudget(
-            limit: bytesMax > 0
-                ? bytesMax : max(RequestBudget.defaultLimit, configuration.requestMaxBytes))
+            limit: bytesMax > 0 ? bytesMax : max(memory.requestBytes, requestSizeMax))
         partialFrameBudget = RequestBudget(limit: requestBudget.limit)
         controllerPartialFrameBudget = RequestBudget(limit: requestBudget.limit / 2)
-        let responseMax = max(ResponseBudget.defaultResponseMax, configuration.requestMaxBytes)
-        responseBudget = ResponseBudget(responseMax: responseMax)
+        controllerSmallFrameBudget = RequestBudget(limit: memory.peerRequestBytes)
+        followerReserve = PeerReserve(requestBytes: memory.peerRequestBytes)
+        unverifiedPeerReserve = PeerReserve(requestBytes: memory.peerRequestBytes)
+        let responseMax = min(
+            max(ResponseBudget.defaultResponseMax, configuration.requestMaxBytes),
+            memory.responseSizeMax)
+        responseBudget = ResponseBudget(
+            limit: memory.responseBytes, responseMax: responseMax,
+            unchargedMax: memory.unchargedResponseBytes)
         controllerResponseBudget = ResponseBudget(
-            limit: ResponseBudget.defaultLimit / 4, responseMax: responseMax)
+            limit: memory.responseBytes / 4, responseMax: responseMax)
+        self.memory = memory
+        connectionsMax =
+            configuration.settings.fromFile["max.connections"] == nil ? memory.connectionsMax : .max
         tokenKeys = configuration.settings.tokenSecret.map(DelegationTokenKeyCache.init)
         fetchSettings = FetchSettings(configuration)
         fetchSessionSlots = configuration.settings.int("max.incremental.fetch.session.cache.slots")

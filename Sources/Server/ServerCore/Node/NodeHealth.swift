@@ -9,7 +9,23 @@ public final class NodeHealth: Sendable {
     /// which a restart would only prolong.
     static let liveLoopDelayMax = Duration.seconds(300)
 
+    /// The conditions that the broker derives from its heartbeat responses.
+    public struct HeartbeatState: Sendable {
+        /// True if the controller has reported that the other brokers cannot connect to this broker.
+        public var isUnreachable = false
+        /// The time at which the broker sent its last successful heartbeat.
+        public var lastHeartbeat: Instant?
+        /// The latest time at which the broker's metadata was known to be current.
+        public var metadataCurrentAsOf: Instant?
+
+        public init() {}
+    }
+
+    /// How far the metadata may lag behind the controller's, while heartbeats succeed, before the node is not ready.
+    static let readyMetadataLagMax = Duration.seconds(30)
+
     private struct State {
+        var heartbeat = HeartbeatState()
         var stalledDirectories: [String] = []
         var metadataLoopRan: Instant?
         var dataLoopsRan: [Instant?]
@@ -27,6 +43,12 @@ public final class NodeHealth: Sendable {
         set { state.withLock { $0.stalledDirectories = newValue } }
     }
 
+    /// The latest conditions from the broker's heartbeat responses.
+    public var heartbeatState: HeartbeatState {
+        get { state.withLock { $0.heartbeat } }
+        set { state.withLock { $0.heartbeat = newValue } }
+    }
+
     /// Records that the metadata loop is responsive. That loop calls this method once a second.
     public func metadataLoopRan(at now: Instant) { state.withLock { $0.metadataLoopRan = now } }
 
@@ -38,7 +60,7 @@ public final class NodeHealth: Sendable {
     /// Returns why the node cannot serve at the moment, or nil.
     public func readinessProblem(at now: Instant) -> String? {
         guard let path = stalledDirectories.first else {
-            return blockedLoop(longerThan: Self.readyLoopDelayMax, at: now)
+            return blockedLoop(longerThan: Self.readyLoopDelayMax, at: now) ?? heartbeatProblem
         }
         return "the disk of \(path) is stalled: a sync exceeds log.flush.stall.ms"
     }
@@ -46,6 +68,19 @@ public final class NodeHealth: Sendable {
     /// Returns why the node needs a restart, or nil.
     public func livenessProblem(at now: Instant) -> String? {
         blockedLoop(longerThan: Self.liveLoopDelayMax, at: now)
+    }
+
+    private var heartbeatProblem: String? {
+        let heartbeat = heartbeatState
+        if heartbeat.isUnreachable {
+            return
+                "the other brokers cannot connect to this broker: check advertised.listeners and the firewall"
+        }
+        guard let sentAt = heartbeat.lastHeartbeat, let currentAsOf = heartbeat.metadataCurrentAsOf,
+            sentAt - currentAsOf > Self.readyMetadataLagMax
+        else { return nil }
+        return
+            "the metadata is \((sentAt - currentAsOf).components.seconds) s behind the controller's"
     }
 
     private func blockedLoop(longerThan limit: Duration, at now: Instant) -> String? {

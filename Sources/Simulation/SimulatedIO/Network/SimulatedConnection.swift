@@ -83,7 +83,7 @@ package final class SimulatedConnection: Connection, ProcessSocket, @unchecked S
 
     /// True if the remote host is up and the link works in both directions.
     var isPeerReachable: Bool {
-        network.isRunning(remoteHost)
+        network.isRunning(remoteHost) && !isPortCut
             && !network.isCut(from: process.host, to: remoteHost)
             && !network.isCut(from: remoteHost, to: process.host)
     }
@@ -257,7 +257,7 @@ package final class SimulatedConnection: Connection, ProcessSocket, @unchecked S
     private func arrive() {
         guard !inTransit.isEmpty else { return }
         guard !network.isPoweredOff(process.host) else { return }
-        guard !network.isCut(from: process.host, to: remoteHost),
+        guard !network.isCut(from: process.host, to: remoteHost), !isPortCut,
             !network.isPoweredOff(remoteHost)
         else {
             blockedPacketCount += 1

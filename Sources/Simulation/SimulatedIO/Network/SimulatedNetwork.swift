@@ -56,6 +56,8 @@ public final class SimulatedNetwork: @unchecked Sendable {
     private var poweredOffHosts: Set<String> = []
     private var listeners: [Address: SimulatedListener] = [:]
     private var cuts: Set<Link> = []
+    /// The ports to which the packets of a link are dropped, although the link itself works.
+    private var portCuts: [Link: Set<UInt16>] = [:]
     private var qualities: [Link: LinkQuality] = [:]
     private var connections: [SimulatedConnection] = []
     private var nextConnection: UInt64 = 0
@@ -150,8 +152,19 @@ public final class SimulatedNetwork: @unchecked Sendable {
     /// Blocks all packets from `from` to `to`.
     public func cut(from: String, to: String) { cuts.insert(Link(from: from, to: to)) }
 
+    /// Drops the packets from `from` to `port` on `to` until `healAll` is called, as a firewall rule does. Connections
+    /// to other ports, and connections in the opposite direction, are unaffected.
+    public func cut(from: String, to: String, port: UInt16) {
+        portCuts[Link(from: from, to: to), default: []].insert(port)
+    }
+
+    func isCut(from: String, to: String, port: UInt16) -> Bool {
+        !portCuts.isEmpty && portCuts[Link(from: from, to: to)]?.contains(port) == true
+    }
+
     /// Restores all cut and degraded links.
     public func healAll() {
+        portCuts = [:]
         cuts = []
         qualities = [:]
         removeClosedConnections()

@@ -12,6 +12,12 @@ extension SimulatedCluster {
         }
     }
 
+    /// Drops the packets from `source` to the broker port of `target`. Heartbeats and the connections that `target`
+    /// opens are unaffected.
+    public func cutBrokerPort(of target: SimulatedNode, from source: SimulatedNode) {
+        network.cut(from: source.host, to: target.host, port: NodeLayout.brokerPort)
+    }
+
     /// Delays the node's metadata Fetch responses. The controller's responses to other requests are not delayed.
     func delayMetadata(to node: SimulatedNode, by length: Duration) {
         guard let controller else { return }

@@ -10,6 +10,8 @@ struct MetadataDraft {
     private(set) var image: MetadataImage
     private(set) var records: [MetadataRecord] = []
     private let defaults: TopicDefaults
+    /// The brokers that their peers cannot connect to. Elections avoid these brokers.
+    var unreachableBrokers: Set<BrokerID> = []
 
     init(from image: MetadataImage, defaults: TopicDefaults) {
         self.image = image
@@ -83,6 +85,7 @@ struct MetadataDraft {
         var change = PartitionChangeBuilder(
             of: partition, key: key, rules: rules(for: topic), acceptable: acceptable,
             replacementDirectories: replacementDirectories(in: partition))
+        change.unreachable = unreachableBrokers
         if allowsUncleanElection(in: topic) { change.election = .unclean }
         return change
     }

@@ -33,7 +33,7 @@ struct PartitionChangeBuilder {
     let rules: PartitionChangeRules
     /// The replicas that may lead: unfenced, not shutting down, and in an online directory. This is a list because a
     /// closure would retain the image and cause a copy on every mutation.
-    let acceptable: [BrokerID]
+    private(set) var acceptable: [BrokerID]
     /// The new log directory for each replica whose current directory is missing from its broker's registration.
     let replacementDirectories: [BrokerID: DirectoryID]
 
@@ -41,6 +41,8 @@ struct PartitionChangeBuilder {
     var isr: [BrokerID]
     /// The replicas that shut down uncleanly and may have lost acknowledged records.
     var uncleanlyStopped: [BrokerID] = []
+    /// The brokers that their peers cannot connect to. Such a broker leads only if no other ISR member can lead.
+    var unreachable: Set<BrokerID> = []
     var recoveryState: LeaderRecoveryState
     var directories: [DirectoryID]
     private var replicas: [BrokerID]
@@ -85,6 +87,7 @@ struct PartitionChangeBuilder {
     /// Returns the `PartitionChangeRecord` for this change, or nil if the partition is unchanged.
     consuming func record() -> PartitionChangeRecord? {
         finishReassignment()
+        avoidUnreachableBrokers()
         computeELR()
         let leader = elect()
         if !rules.hasEligibleLeaderReplicas, isr.isEmpty {
@@ -116,6 +119,13 @@ extension PartitionChangeBuilder {
         isr = staying
         adding = []
         removing = []
+    }
+
+    /// Excludes the unreachable brokers from the election if a reachable ISR member can lead (decision 0150).
+    private mutating func avoidUnreachableBrokers() {
+        guard !unreachable.isEmpty else { return }
+        let reachable = acceptable.filter { !unreachable.contains($0) }
+        if reachable.contains(where: isr.contains) { acceptable = reachable }
     }
 
     /// Computes the ELR (KIP-966). While the ISR is below `min.insync.replicas`, former ISR and ELR members are

@@ -25,7 +25,7 @@ package enum DoctorCommand: Tool {
     package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
-        let report: DoctorReport
+        var report: DoctorReport
         if let path = arguments.value("config") {
             try arguments.checkMutuallyExclusive("config", "bootstrap-server")
             try arguments.checkMutuallyExclusive("config", "command-config")
@@ -49,6 +49,8 @@ package enum DoctorCommand: Tool {
                     ("brokers", snapshot.cluster.nodes.count), ("topics", snapshot.topics.count),
                     ("partitions", snapshot.partitions.count),
                 ])
+            report.metadataSummary = snapshot.metadataSummary
+            report.metadataAgeMs = snapshot.metadataAge?.inMilliseconds
         }
         for line in arguments.has("json") ? [report.json] : report.lines { host.output.line(line) }
         return report.exitCode

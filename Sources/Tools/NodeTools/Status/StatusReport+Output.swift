@@ -12,7 +12,8 @@ extension StatusReport {
     /// The cluster status report as lines of text.
     var lines: [String] {
         let sections = [
-            ["Cluster \(snapshot.cluster.clusterID): \(health.rawValue)", quorumLine],
+            ["Cluster \(snapshot.cluster.clusterID): \(health.rawValue)", quorumLine]
+                + (snapshot.metadataSummary.map { [$0] } ?? []),
             problems.prefix(Self.rowsMax).flatMap(\.lines), nodeLines, partitionLines, groupLines,
         ]
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [""])).map(
@@ -27,8 +28,9 @@ extension StatusReport {
             return "Quorum: unknown (\(error.description))"
         }
         let count = quorum.voters.count
+        let active = nodes.count { $0.quorumRole == "leader" || $0.quorumRole == "follower" }
         return "Quorum: leader \(quorum.leaderID.rawValue), epoch \(quorum.leaderEpoch.rawValue), "
-            + "\(count - snapshot.inactiveVoters.count) of \(count) voters active"
+            + "\(active) of \(count) voters active"
     }
 
     private var nodeLines: [String] {
@@ -47,6 +49,9 @@ extension StatusReport {
     private var partitionLines: [String] {
         func ids(_ brokers: [BrokerID]) -> String {
             brokers.isEmpty ? "-" : brokers.map { String($0.rawValue) }.joined(separator: ",")
+        }
+        guard snapshot.topicsFailure == nil || !snapshot.topics.isEmpty else {
+            return ["Partitions: unknown"]
         }
         let underReplicated = partitions.count { entry in
             entry.state != .reassigning
@@ -101,7 +106,7 @@ extension StatusReport {
     var json: JSONOutputValue {
         [
             "clusterId": snapshot.cluster.clusterID, "health": health.rawValue,
-            "quorum": quorumJSON,
+            "quorum": quorumJSON, "metadataAgeMs": snapshot.metadataAge?.inMilliseconds,
             "nodes": nodes.map(Self.json(of:)), "partitionCount": snapshot.partitions.count,
             "underReplicatedPartitions": partitions.map(Self.json(of:)),
             "groupCount": groups.groups.count, "laggingGroups": laggingGroups.map(Self.json(of:)),

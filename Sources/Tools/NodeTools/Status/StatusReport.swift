@@ -10,6 +10,8 @@ struct StatusReport: Sendable {
     /// The overall state of the cluster. Consumer lag does not affect it.
     enum Health: String, Sendable {
         case healthy
+        /// No problem was found, but the quorum or a broker could not be examined.
+        case unverified
         /// Every partition is available, but a node or a replica is missing.
         case degraded
         /// The quorum, a partition or an unfenced broker is unavailable.
@@ -18,7 +20,7 @@ struct StatusReport: Sendable {
         var exitCode: Int32 {
             switch self {
             case .healthy: ExitCode.success
-            case .degraded: 2
+            case .unverified, .degraded: 2
             case .unavailable: 3
             }
         }
@@ -29,7 +31,7 @@ struct StatusReport: Sendable {
         let id: BrokerID
         let address: String?
         let state: String
-        /// The voter's role: `leader`, `follower` or `absent`. Nil for a non-voter, or if the quorum is unknown.
+        /// The voter's role: `leader`, `follower`, `behind` or `absent`. Nil for a non-voter or an unknown quorum.
         let quorumRole: String?
         let leaders: Int
         let replicas: Int
@@ -71,13 +73,16 @@ struct StatusReport: Sendable {
         partitions = Self.partitions(snapshot)
         let assessment = HealthAssessment(.snapshot(snapshot))
         let unknown = ClusterChecks.unknownTopics(snapshot)
-        problems = assessment.all + unknown
+        problems = assessment.all + unknown + ClusterChecks.checkLaggingVoters(snapshot)
         let hasAbsentVoter = nodes.contains { $0.quorumRole == "absent" }
         if !(assessment.suspected + assessment.unavailable + unknown).isEmpty {
             health = .unavailable
         } else {
             let isReplicated = partitions.allSatisfy { $0.state == .reassigning }
-            health = problems.isEmpty && isReplicated && !hasAbsentVoter ? .healthy : .degraded
+            let isVerified =
+                snapshot.activeQuorum != nil && !nodes.contains { $0.state == "unchecked" }
+            let isDegraded = !problems.isEmpty || !isReplicated || hasAbsentVoter
+            health = isDegraded ? .degraded : isVerified ? .healthy : .unverified
         }
     }
 
@@ -99,13 +104,15 @@ struct StatusReport: Sendable {
         let quorum = snapshot.activeQuorum
         let voters = quorum?.voters.map(\.id) ?? []
         let absent = snapshot.inactiveVoters
+        let lagging = quorum?.laggingVoters.map(\.id) ?? []
         // Before version 4.0, Kafka lists a fenced broker only as a replica.
         let ids = Set(snapshot.cluster.nodes.map(\.id) + voters).union(replicas.keys)
         return ids.sorted().map { id in
             let broker = snapshot.cluster.nodes.first { $0.id == id }
             let endpoint = quorum?.endpoints[id]?.first.map { "\($0.host):\($0.port)" }
-            let role =
-                id == quorum?.leaderID ? "leader" : absent.contains(id) ? "absent" : "follower"
+            let followerRole =
+                absent.contains(id) ? "absent" : lagging.contains(id) ? "behind" : "follower"
+            let role = id == quorum?.leaderID ? "leader" : followerRole
             let isUp = voters.contains(id) && !absent.contains(id)
             return Node(
                 id: id, address: broker?.address.description ?? endpoint,
@@ -119,7 +126,7 @@ struct StatusReport: Sendable {
         if broker.isFenced { return "fenced" }
         if snapshot.isolatedBrokers.contains(broker.id) { return "isolated" }
         switch snapshot.reachability[broker.id] ?? .notProbed {
-        case .reachable: return "up"
+        case .reachable: return snapshot.reportedProblem(of: broker.id) == nil ? "up" : "not-ready"
         case .notProbed: return "unchecked"
         case .down: return "down"
         case .unresponsive: return "unresponsive"

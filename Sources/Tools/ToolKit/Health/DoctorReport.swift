@@ -16,6 +16,10 @@ package struct DoctorReport: Sendable {
     /// The number of examined resources of each type.
     package let examined: [(name: String, count: Int)]
 
+    /// A line that states the source and the age of the examined metadata, if they are known.
+    package var metadataSummary: String?
+    package var metadataAgeMs: Int64?
+
     package init(findings: [HealthFinding], examined: [(name: String, count: Int)]) {
         self.findings = findings
         self.examined = examined
@@ -61,15 +65,18 @@ package struct DoctorReport: Sendable {
         let counts = HealthFinding.Severity.allCases.reversed().map { severity in
             "\(count(severity)) \(severity.rawValue)\(count(severity) == 1 ? "" : "s")"
         }
-        return sorted.flatMap(\.lines)
+        return sorted.flatMap(\.lines) + (metadataSummary.map { [$0] } ?? [])
             + ["Examined \(seen): \(counts.joined(separator: ", "))."]
     }
 
     /// The report as a single line of JSON.
     package var json: String {
-        JSONOutputValue.object([
-            ("examined", .object(examined.map { ($0.name, .number(Int64($0.count))) })),
-            ("findings", .list(sorted.map(\.json))),
-        ]).rendered
+        let age = metadataAgeMs.map { [("metadataAgeMs", JSONOutputValue.number($0))] } ?? []
+        return JSONOutputValue.object(
+            [
+                ("examined", .object(examined.map { ($0.name, .number(Int64($0.count))) })),
+                ("findings", .list(sorted.map(\.json))),
+            ] + age
+        ).rendered
     }
 }

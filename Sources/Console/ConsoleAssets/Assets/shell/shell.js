@@ -1,8 +1,9 @@
 // The frame around every page: navigation, notices, dialogs and the choice between the login form and a page.
 
-import { connection, loadSession, logOut, needsLogin, session } from '../core/api.js';
+import { loadSession, logOut, needsLogin, session } from '../core/api.js';
 import { h } from '../core/dom.js';
-import { clock } from '../core/format.js';
+import { clock, duration } from '../core/format.js';
+import { health, isOwnBrokerUnreachable, silentSince, watchHealth } from '../core/health.js';
 import { live } from '../core/resource.js';
 import { href, route } from '../core/router.js';
 import { currentTheme, toggleTheme } from '../core/theme.js';
@@ -29,6 +30,7 @@ export function shell() {
   const resource = live('session', SESSION_REFRESH_SECONDS, loadSession);
   if (!resource.data) return h('main.centered', whenLoaded(resource));
   if (needsLogin()) return loginPage();
+  watchHealth();
   const section = SECTIONS.find(({ id }) => id === (route.path[0] ?? 'cluster'));
   return [
     button('Skip to content', focusHeading, { kind: 'skip-link' }),
@@ -75,11 +77,30 @@ function enter() {
   focusHeading();
 }
 
+/** Returns the most important reason why the page may be out of date, if there is a reason. */
+function healthNotice() {
+  const { metadata, error } = health;
+  if (silentSince()) {
+    return notice('bad', h('strong', 'Disconnected. '),
+      `The node that serves this console has not responded since ${clock(silentSince())}, so the page is out of `
+      + 'date. The console keeps retrying. Every other node serves the same console.');
+  }
+  if (error) return notice('bad', h('strong', 'The cluster does not respond, so the page is out of date. '), error);
+  if (metadata?.hasDiverged) {
+    return notice('bad', h('strong', 'The brokers have different metadata. '), 'Open the Doctor page for details.');
+  }
+  if (metadata?.isStale) {
+    const age = metadata.ageMs === null ? 'of unknown age' : `${duration(metadata.ageMs)} old`;
+    return notice('bad', h('strong', `The metadata is ${age}. `),
+      'No controller has confirmed it since then, so leaders and in-sync replicas may be out of date.');
+  }
+  return isOwnBrokerUnreachable() && notice('bad', h('strong', 'The broker on this node does not respond. '),
+    'The page may be out of date. Every other node serves the same console.');
+}
+
 function notices() {
   return [
-    connection.lostAt && notice('bad', h('strong', 'Disconnected. '),
-      `The node that serves this console has not responded since ${clock(connection.lostAt)}, so the page is out of `
-      + 'date. The console keeps retrying. Every other node serves the same console.'),
+    healthNotice(),
     session.notice && notice('info', session.notice),
     session.readOnly && h('p.read-only', icon('lock'), h('strong', 'Read-only.'), session.readOnlyReason),
   ];

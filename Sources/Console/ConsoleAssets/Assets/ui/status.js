@@ -3,6 +3,7 @@
 
 import { h } from '../core/dom.js';
 import { words } from '../core/format.js';
+import { isOutOfDate } from '../core/health.js';
 import { icon } from './icons.js';
 import { button } from './layout.js';
 
@@ -27,8 +28,14 @@ const ERROR_STATES = {
 
 export const SEVERITY_TONES = { note: 'info', info: 'info', warning: 'warning', error: 'bad' };
 
-/** `tone` is `good`, `info`, `warning`, `bad` or `neutral`. */
+/**
+ * `tone` is `good`, `info`, `warning`, `bad` or `neutral`. While the page is out of date, a good state is shown as
+ * unconfirmed, because nobody has observed that it still holds.
+ */
 export function badge(tone, label, symbol = tone) {
+  if (tone === 'good' && isOutOfDate()) {
+    return h('span.badge', { class: 'neutral', title: `Last known state: ${label}` }, icon('neutral'), 'Unconfirmed');
+  }
   return h('span.badge', { class: tone }, icon(symbol), label);
 }
 

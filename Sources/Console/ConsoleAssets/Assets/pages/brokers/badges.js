@@ -3,14 +3,16 @@
 import { badge } from '../../ui/status.js';
 import { drainBadge, liveBalancer } from '../balancer.js';
 
+const FAULT_LABELS = { down: 'Down', unreachable: 'Unreachable', 'not-ready': 'Not ready' };
+
 export function brokerBadges(cluster, broker) {
-  const isDown = broker.state === 'down';
-  const isBehind = !isDown && broker.outOfSync > 0;
+  const fault = FAULT_LABELS[broker.state];
+  const isBehind = !fault && broker.outOfSync > 0;
   const drain = drainBadge(liveBalancer(5).data?.balancer, broker);
   return [
-    isDown && badge('bad', 'Down'),
+    fault && badge('bad', fault),
     isBehind && badge('warning', 'Catching up', 'sync'),
-    drain ?? (!isDown && !isBehind && badge('good', 'Up')),
+    drain ?? (!fault && !isBehind && badge('good', 'Up')),
     cluster.controllerId === broker.id && badge('info', 'Controller', 'cluster'),
   ];
 }

@@ -6,7 +6,7 @@ import { poll } from '../../core/resource.js';
 import { card, figures, pageHeader } from '../../ui/layout.js';
 import { badge, bar, emptyState, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
-import { liveCluster } from '../cluster/model.js';
+import { isUnavailable, liveCluster } from '../cluster/model.js';
 import { configTable } from '../config-table.js';
 import { brokerAddress, brokerBadges } from './badges.js';
 
@@ -18,7 +18,7 @@ export default function brokerPage(id) {
       title: `Broker ${id}`,
       parent: { label: 'Brokers', path: ['brokers'] },
       badges: broker && brokerBadges(resource.data, broker),
-      description: broker && brokerAddress(broker),
+      description: broker && [brokerAddress(broker), broker.problem].filter(Boolean).join(' · '),
     }),
     whenLoaded(resource, () => (
       broker ? content(broker) : emptyState('search', 'Not found', 'The cluster has no broker with this ID.'))),
@@ -26,7 +26,7 @@ export default function brokerPage(id) {
 }
 
 function content(broker) {
-  const details = broker.state === 'up' && poll('broker', { id: broker.id }, 10);
+  const details = !isUnavailable(broker) && poll('broker', { id: broker.id }, 10);
   return [
     figures([
       { label: 'Leaders', value: count(broker.leaders) },

@@ -13,7 +13,7 @@ import { isInternal } from '../topics/replicas.js';
 import { drawMap, drawSample, REPLICA_STYLES } from './map-drawing.js';
 import { layOut, neighbour, tileAt } from './map-layout.js';
 import { movePaths, overlay, tooltip } from './map-overlay.js';
-import { replicaState } from './model.js';
+import { isUnavailable, replicaState } from './model.js';
 
 const NAVIGATION_KEYS = ['ArrowLeft', 'ArrowRight', 'ArrowUp', 'ArrowDown', 'Home', 'End'];
 
@@ -60,7 +60,7 @@ function selectedTile(state, layout) {
 }
 
 function brokerCard(cluster, broker, lags, canvas) {
-  const isDown = broker.state === 'down';
+  const isDown = isUnavailable(broker);
   const inSync = isDown ? 0 : broker.replicas - broker.outOfSync;
   const lag = sum(lags.filter((replica) => replica.broker === broker.id), (replica) => replica.lag);
   return h('article.broker', { key: broker.id, class: isDown && 'is-down', 'aria-label': `Broker ${broker.id}` },

@@ -49,11 +49,14 @@ function recentMoves(previous, topics, time) {
   return moves;
 }
 
+/** True if the broker is fenced or does not respond to the console. */
+export const isUnavailable = ({ state }) => state === 'down' || state === 'unreachable';
+
 /** Returns the key in `REPLICA_STYLES` for the replica of `partition` on `broker`. */
 export function replicaState(partition, broker, moves) {
   if (!partition.replicas.includes(broker.id)) return 'absent';
   if (partition.leader < 0) return 'offline';
-  if (broker.state === 'down') return 'down';
+  if (isUnavailable(broker)) return 'down';
   if (partition.leader === broker.id) return moves.has(partition.name) ? 'elected' : 'leader';
   return partition.isr.includes(broker.id) ? 'follower' : 'behind';
 }

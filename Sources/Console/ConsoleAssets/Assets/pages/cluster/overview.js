@@ -3,6 +3,7 @@
 import { post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { byteRate, count, plural, rate, sum } from '../../core/format.js';
+import { isOutOfDate } from '../../core/health.js';
 import { poll } from '../../core/resource.js';
 import { href } from '../../core/router.js';
 import { memoize } from '../../core/view.js';
@@ -43,18 +44,26 @@ const lacksController = ({ controllerId, quorumForbidden }) => controllerId === 
 function healthBadge({ data: cluster, error }) {
   const { brokers, totals, underMinIsr } = cluster;
   const down = brokers.filter((broker) => broker.state === 'down').length;
+  const faulty = brokers.filter((broker) => broker.state === 'unreachable' || broker.state === 'not-ready').length;
+  const inactiveVoters = cluster.quorum?.inactiveVoters.length ?? 0;
   if (error) return badge('neutral', 'Health unknown');
+  if (cluster.metadata.hasDiverged) return badge('bad', 'Metadata differs between brokers');
   if (lacksController(cluster)) return badge('bad', 'No controller responds');
   if (totals.offline > 0) return badge('bad', `${plural(totals.offline, 'partition')} offline`);
   if (underMinIsr.size > 0) return badge('bad', `${plural(underMinIsr.size, 'partition')} under min ISR`);
+  if (faulty > 0) return badge('bad', `${plural(faulty, 'broker')} unreachable or not ready`);
   if (down > 0) return badge('warning', `${plural(down, 'broker')} down`);
   if (totals.underReplicated > 0) return badge('warning', 'Replicas are catching up');
-  return badge('good', 'Healthy');
+  if (inactiveVoters > 0) return badge('warning', `${plural(inactiveVoters, 'controller')} down or behind`);
+  return isOutOfDate() ? badge('neutral', 'Health unknown') : badge('good', 'Healthy');
 }
 
 function summary(cluster) {
   const { brokers, totals, controllerId, quorum, history } = cluster;
   const up = brokers.filter((broker) => broker.state === 'up').length;
+  // A count of zero is a claim of health, which needs current metadata and a response from every running broker.
+  const isConfirmed = !isOutOfDate() && !brokers.some((broker) => broker.state === 'unreachable');
+  const problemCount = (value) => (value > 0 || isConfirmed ? count(value) : 'Unknown');
   const latest = (name) => history[name].at(-1);
   return figures([
     { label: 'Brokers', value: up, note: `of ${brokers.length} up`, tone: up < brokers.length && 'warning' },
@@ -63,8 +72,11 @@ function summary(cluster) {
       note: quorum && `epoch ${quorum.epoch}`, tone: lacksController(cluster) && 'bad',
     },
     { label: 'Partitions', value: count(totals.partitions), note: partitionsNote(cluster) },
-    { label: 'Under-replicated', value: count(totals.underReplicated), tone: totals.underReplicated > 0 && 'warning' },
-    { label: 'Offline', value: count(totals.offline), tone: totals.offline > 0 && 'bad' },
+    {
+      label: 'Under-replicated', value: problemCount(totals.underReplicated),
+      tone: totals.underReplicated > 0 && 'warning',
+    },
+    { label: 'Offline', value: problemCount(totals.offline), tone: totals.offline > 0 && 'bad' },
     { label: 'Records in', value: rate(latest('recordsPerSecond')), note: byteRate(latest('bytesPerSecond')) },
   ]);
 }

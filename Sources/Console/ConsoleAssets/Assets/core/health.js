@@ -1,0 +1,44 @@
+// How current the data on the page is. The shell polls this on every page.
+
+import { connection, get, session } from './api.js';
+import { live } from './resource.js';
+import { redraw } from './view.js';
+
+const REFRESH_SECONDS = 1;
+/** The server waits at most 2.5 s for a broker, so a longer wait means that the node is frozen or unreachable. */
+const RESPONSE_TIMEOUT_MS = 4000;
+
+/**
+ * `metadata` and `unreachableBrokers` are the latest response of `GET /api/health`. `overdueSince` is the time at which
+ * the request in flight was sent, if that request is overdue. `error` is the message of a failed request.
+ */
+export const health = { metadata: null, unreachableBrokers: [], overdueSince: null, error: null };
+
+export function watchHealth() {
+  live('health', REFRESH_SECONDS, async (signal) => {
+    const sentAt = Date.now();
+    const timer = setTimeout(() => {
+      health.overdueSince = sentAt;
+      redraw();
+    }, RESPONSE_TIMEOUT_MS);
+    try {
+      Object.assign(health, await get('health', {}, signal), { error: null });
+    } catch (error) {
+      // A request that the server rejected as one too many does not indicate a problem of the cluster.
+      if (error.code === 'unavailable') health.error = error.message;
+      throw error;
+    } finally {
+      clearTimeout(timer);
+      health.overdueSince = null;
+    }
+  });
+}
+
+/** The time since which the node that serves the console has not responded, or null. */
+export const silentSince = () => connection.lostAt ?? health.overdueSince;
+
+/** True if the console's server responds, but the broker on the same node does not. */
+export const isOwnBrokerUnreachable = () => health.unreachableBrokers.includes(session.node?.id);
+
+/** True if the page may show a state that the cluster has already left. */
+export const isOutOfDate = () => Boolean(silentSince() || health.error || health.metadata?.isStale);

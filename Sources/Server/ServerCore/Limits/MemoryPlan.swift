@@ -1,0 +1,81 @@
+/// The division of the broker process's memory limit into budgets (decision 0152).
+///
+/// Each budget is a fixed fraction of the limit, but never more than its size on a node without a limit. The rest of
+/// the memory is for the metadata, the state of the partitions and groups, and the page cache.
+public struct MemoryPlan: Sendable {
+    /// The plan of a node without a memory limit.
+    public static let unlimited = MemoryPlan(limit: nil)
+    /// The limit below which a node trades throughput for lower memory use per connection. It is the broker's share of
+    /// a container with 1 GiB.
+    static let smallLimitMax = 768 << 20
+    /// The smallest limit from which the budgets are derived. Smaller budgets could not hold a batch of the default
+    /// maximum size.
+    static let limitMin = 24 << 20
+    /// The memory that one connection may hold outside the other budgets: one socket read, the start of a request, and
+    /// small unread responses.
+    static let bytesPerConnection = 32 << 10
+    /// The estimated memory of one partition in a fetch session.
+    static let bytesPerSessionPartition = 256
+
+    /// The bytes that the broker process may use, or nil if it has no limit.
+    public let limit: Int?
+
+    public init(limit: Int?) { self.limit = limit.map { max($0, Self.limitMin) } }
+
+    /// Returns the limit divided by `divisor`, but at most `maximum`.
+    private func share(_ divisor: Int, atMost maximum: Int = .max) -> Int {
+        min(limit.map { $0 / divisor } ?? .max, maximum)
+    }
+
+    /// True if the node uses small socket buffers and reads, and returns freed memory to the kernel at once.
+    public var isSmall: Bool { limit ?? .max < Self.smallLimitMax }
+
+    /// The largest number of data loops. Each loop has its own buffers and caches.
+    public var dataLoopsMax: Int { max(share(48) >> 20, 2) }
+
+    /// The largest number of connections to the broker listeners, unless `max.connections` is set.
+    public var connectionsMax: Int { limit == nil ? .max : share(3) / Self.bytesPerConnection }
+
+    /// The size of the kernel's send and receive buffers of a connection, or nil for the configured size. With cgroup
+    /// v2, these buffers count towards the limit.
+    public var socketBufferBytes: Int? { isSmall ? 64 << 10 : nil }
+
+    /// The budget for the clients' requests in flight. Partly received requests have a second budget of this size.
+    public var requestBytes: Int { share(16, atMost: RequestBudget.defaultLimit) }
+
+    /// The size of the largest request.
+    public var requestSizeMax: Int { share(8) }
+
+    /// The memory for the decoded entries of one request.
+    public var requestEntryBytes: Int { share(16) }
+
+    /// The budget for the requests of one `PeerReserve`.
+    public var peerRequestBytes: Int { share(64, atMost: 64 << 20) }
+
+    /// The budget for unread responses.
+    public var responseBytes: Int { share(24, atMost: ResponseBudget.defaultLimit) }
+
+    /// The size of the largest response, not counting the records that are sent from files.
+    public var responseSizeMax: Int { share(16) }
+
+    /// The size up to which the responses of a connection are not charged to the `ResponseBudget`.
+    public var unchargedResponseBytes: Int { isSmall ? 8 << 10 : ResponseBudget.smallMax }
+
+    /// The budget for records that were read from disk and wait for a slow consumer.
+    public var fileBufferBytes: Int { share(32) }
+
+    /// The budget for the responses of all replica fetchers together.
+    public var replicaFetchBytes: Int { share(16) }
+
+    /// The largest number of partitions in all fetch sessions of consumers.
+    public var fetchSessionPartitionsMax: Int { share(32) / Self.bytesPerSessionPartition }
+
+    /// The largest decompressed size of a produced batch. The node decompresses one batch of this size at a time.
+    public var decompressedBytesMax: Int { share(12) }
+
+    /// The largest decompressed size that a data loop validates itself.
+    public var inlineDecompressedBytesMax: Int { share(96) }
+
+    /// The budget for the offset maps of the log cleaner.
+    public var cleanerBytes: Int { share(32) }
+}

@@ -1,0 +1,71 @@
+internal import Configuration
+internal import Ports
+internal import Telemetry
+
+/// The limits that depend on both the configuration and the `MemoryPlan`.
+extension Node {
+    /// The size of the largest request: `socket.request.max.bytes`, unless the memory limit requires a smaller size.
+    public var requestSizeMax: Int { min(configuration.requestMaxBytes, memory.requestSizeMax) }
+
+    /// Returns the size of a socket buffer: the value of `setting` if it is positive, and otherwise the size from the
+    /// memory plan.
+    public func socketBufferBytes(_ setting: String) -> Int {
+        let configured = configuration.settings.int(setting)
+        return configured > 0 ? configured : memory.socketBufferBytes ?? configured
+    }
+
+    /// Returns the reserve of the followers that have sent their current broker epoch, or the reserve of all other
+    /// connections from brokers.
+    public func peerReserve(isVerified: Bool) -> PeerReserve {
+        isVerified ? followerReserve : unverifiedPeerReserve
+    }
+
+    /// Returns the number of connections that each other broker may have over a connection limit.
+    public func reservedConnectionsPerBroker(isVerified: Bool) -> Int {
+        let loops = world.dataLoops.count
+        // A follower has one fetcher for each of its loops and directories, and may be larger than this node.
+        return isVerified ? max(16, 2 * loops * configuration.logDirectories.count) : 8 + 2 * loops
+    }
+
+    /// Logs the limits that were derived from the memory limit, and the settings that conflict with them.
+    public func logMemoryPlan() {
+        guard let limit = memory.limit else { return }
+        log.info(
+            "memoryLimit",
+            [
+                "brokerBytes": limit, "requestBytes": requestBudget.limit,
+                "requestSizeMax": requestSizeMax,
+                "decompressedBytesMax": memory.decompressedBytesMax,
+                "connectionsMax": connectionsMax,
+            ])
+        let lowered = [
+            ("socket.request.max.bytes", memory.requestSizeMax),
+            ("log.cleaner.dedupe.buffer.size", memory.cleanerBytes),
+            ("replica.fetch.response.max.bytes", memory.replicaFetchBytes),
+        ]
+        for (name, planned) in lowered where isSetInFile(name, above: planned) {
+            warn(
+                name,
+                "The memory limit allows at most \(planned). Raise the limit to use the configured value."
+            )
+        }
+        let overridden = [
+            ("queued.max.request.bytes", memory.requestBytes),
+            ("max.connections", memory.connectionsMax),
+        ]
+        for (name, planned) in overridden where isSetInFile(name, above: planned) {
+            warn(
+                name,
+                "Above \(planned), clients can exceed the memory limit. Lower the value or raise the limit."
+            )
+        }
+    }
+
+    private func isSetInFile(_ name: String, above planned: Int) -> Bool {
+        configuration.settings.fromFile[name] != nil && configuration.settings.int(name) > planned
+    }
+
+    private func warn(_ setting: String, _ reason: String) {
+        log.warn("configuration", ["warning": "\(setting): \(reason)"])
+    }
+}

@@ -1,0 +1,26 @@
+internal import Configuration
+internal import Metadata
+internal import Model
+internal import Ports
+public import WireMessages
+
+extension ShardContext {
+    /// The lowest age at which metadata counts as stale. A controller failover takes less time.
+    private static let staleMetadataAgeMin = Duration.seconds(5)
+
+    /// This node's report of its own health, for the DescribeCluster response.
+    public var healthReport: BrokerHealthReport {
+        // The metadata loop may have read the clock later than this loop.
+        let age = node.health.heartbeatState.metadataCurrentAsOf.map { max(loop.now - $0, .zero) }
+        let ageMax = max(Self.staleMetadataAgeMin, node.configuration.heartbeatInterval * 3)
+        var digest: UInt64 = 0
+        image.forEachTopic { digest &+= $0.id.uuid.low }
+        for broker in image.allBrokers {
+            digest &+= UInt64(truncatingIfNeeded: broker.epoch.rawValue)
+        }
+        return BrokerHealthReport(
+            brokerID: nodeID, metadataAge: age, isMetadataStale: age.map { $0 > ageMax } ?? true,
+            metadataOffset: image.position.lastOffset, metadataDigest: digest,
+            problem: node.health.readinessProblem(at: loop.now))
+    }
+}

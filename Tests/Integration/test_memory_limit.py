@@ -1,0 +1,247 @@
+"""A node in a cgroup with 128 MiB under hostile client loads, and the reserves for peers (decisions 0152 and 0153)."""
+
+import contextlib
+import gzip
+import multiprocessing
+import os
+import re
+import socket
+import struct
+import time
+import unittest
+
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+from cluster import Cluster, batch, many_descriptors, run
+from databases import eventually
+
+MIB = 1 << 20
+LIMIT = 128 * MIB
+# The broker process must leave a quarter of the limit to the child process that serves the console.
+BROKER_SHARE = LIMIT * 3 // 4
+
+
+def string(text):
+    return struct.pack(">h", len(text)) + text
+
+
+def request(key, version, body, client=b"test"):
+    frame = struct.pack(">hhi", key, version, 1) + string(client) + body
+    return struct.pack(">i", len(frame)) + frame
+
+
+def fetch(replica=-1, wait_ms=0, min_bytes=0, offset=None):
+    """A Fetch request of version 4 for partition 0 of topic t from `offset`, or for no partition."""
+    topics = struct.pack(">i", 0) if offset is None else (
+        struct.pack(">i", 1) + string(b"t") + struct.pack(">iiqi", 1, 0, offset, 50 * MIB))
+    return request(1, 4, struct.pack(">iiiib", replica, wait_ms, min_bytes, 50 * MIB, 0) + topics)
+
+
+def produce(records):
+    body = struct.pack(">hhii", -1, -1, 30000, 1) + string(b"t") + struct.pack(">iii", 1, 0, len(records)) + records
+    return request(0, 7, body)
+
+
+def varint(number):
+    number, encoded = number << 1, b""
+    while number > 127:
+        encoded, number = encoded + bytes([number & 127 | 128]), number >> 7
+    return encoded + bytes([number])
+
+
+def receive(connection):
+    """Returns the next response, or None if the node has closed the connection."""
+    def read(count):
+        data = b""
+        while len(data) < count and (part := connection.recv(count - len(data))):
+            data += part
+        return data if len(data) == count else None
+
+    with contextlib.suppress(ConnectionError):
+        prefix = read(4)
+        return prefix and read(struct.unpack(">i", prefix)[0])
+
+
+def write(bootstrap, count, size):
+    """Writes `count` records with a producer that has default settings, and exits with 0 if all are acknowledged."""
+    producer, errors, value = Producer({"bootstrap.servers": bootstrap, "log_level": 0}), [], os.urandom(size)
+    producer.list_topics("t", 60)
+    for number in range(count):
+        producer.produce("t", value, partition=number % 3, on_delivery=lambda error, _: error and errors.append(error))
+    os._exit(1 if producer.flush(240) or errors else 0)
+
+
+class MemoryCase(unittest.TestCase):
+    def connect(self, count, first_request=b""):
+        """Opens up to `count` connections to node 1, which stay open until `disconnect` is called."""
+        opened = []
+        for _ in range(count):
+            with contextlib.suppress(ConnectionError):
+                connection = self.connections.enter_context(socket.socket())
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16 << 10)
+                connection.settimeout(60)
+                connection.connect(("127.0.0.1", self.node.port))
+                connection.sendall(first_request)
+                opened.append(connection)
+        return opened
+
+    def disconnect(self):
+        self.connections.close()
+
+    def flood(self, connections, data, seconds=5):
+        """Sends as much of `data` on each connection as the node reads within `seconds`, and reads no response."""
+        unsent = {connection: memoryview(data) for connection in connections}
+        deadline = time.monotonic() + seconds
+        while time.monotonic() < deadline:
+            for connection, rest in list(unsent.items()):
+                try:
+                    connection.setblocking(False)
+                    unsent[connection] = rest[connection.send(rest[:256 << 10]):]
+                except BlockingIOError:
+                    pass
+                except OSError:
+                    del unsent[connection]
+            time.sleep(0.05)
+
+    def metric(self, name):
+        return sum(float(value) for value in re.findall(rf"^{name}\S* (\S+)$", self.node.metrics(), re.MULTILINE))
+
+    def create(self, nodes, **properties):
+        self.enterContext(many_descriptors())
+        self.connections = self.enterContext(contextlib.ExitStack())
+        self.cluster = Cluster(nodes, **properties)
+        self.addCleanup(self.cluster.stop)
+        self.node = self.cluster.nodes[1]
+
+
+class SmallContainer(MemoryCase):
+    def start(self, nodes=1):
+        is_v1 = os.path.isdir("/sys/fs/cgroup/memory")
+        group = f"/sys/fs/cgroup/{'memory/' if is_v1 else ''}martlet-test-{os.getpid()}"
+        try:
+            os.mkdir(group)
+            self.addCleanup(eventually, lambda: self.remove(group), lambda: "the end of the cgroup's processes")
+            with open(f"{group}/{'memory.limit_in_bytes' if is_v1 else 'memory.max'}", "w") as file:
+                file.write(str(LIMIT))
+        except OSError as error:
+            self.skipTest(f"This test needs root and the cgroup memory controller: {error}")
+        self.create(nodes)
+        self.node.prefix = ["sh", "-c", f'echo $$ > {group}/cgroup.procs && exec "$@"', "sh"]
+        self.cluster.start(120)
+        self.cluster.create_topic("t", 3)
+
+    @staticmethod
+    def remove(group):
+        with contextlib.suppress(OSError):
+            os.rmdir(group)
+        return not os.path.exists(group)
+
+    def run_producers(self, producers, count, size):
+        context = multiprocessing.get_context("spawn")
+        writers = [context.Process(target=write, args=(self.cluster.bootstrap, count, size)) for _ in range(producers)]
+        for writer in writers:
+            writer.start()
+            self.addCleanup(writer.kill)
+        while any(writer.is_alive() for writer in writers):
+            self.assert_within_its_share()
+            time.sleep(0.1)
+        self.assertEqual([writer.exitcode for writer in writers], [0] * producers)
+
+    def assert_within_its_share(self):
+        self.assertIsNone(self.node.process.poll(), self.node.tail())
+        with open(f"/proc/{self.node.process.pid}/status") as file:
+            self.assertLess(int(re.search(r"RssAnon:\s+(\d+)", file.read())[1]) << 10, BROKER_SHARE)
+
+    def assert_survives(self):
+        """Checks the node's memory under the current load, ends the load, and checks that the node serves again."""
+        self.assert_within_its_share()
+        self.disconnect()
+        self.run_producers(1, 3, 50_000)
+
+    def test_producers_are_slowed_down_and_all_their_records_are_acknowledged(self):
+        self.start(3)
+        self.run_producers(8, 900, 50_000)
+
+    def test_unfinished_requests_on_many_connections_stay_within_the_limit(self):
+        self.start()
+        for size, count in ((16_000, 700), (100_000, 200), (12 * MIB, 100), (100 * MIB, 10)):
+            self.flood(self.connect(count), struct.pack(">i", size) + bytes(min(size, 12 * MIB) - 1), 2)
+        self.assertIn("memory limit allows requests of at most 12582912 bytes", self.node.tail(1000))
+        self.assert_survives()
+
+    def test_pipelined_delayed_fetches_stay_within_the_limit(self):
+        self.start()
+        self.flood(self.connect(1000), fetch(wait_ms=60000, min_bytes=MIB, offset=0) * 300)
+        self.assert_survives()
+
+    def test_requests_with_many_entries_and_unread_responses_stay_within_the_limit(self):
+        self.start()
+        for entries in (2_000, 24_000, 240_000):
+            names = b"".join(string(b"%d" % number) for number in range(entries))
+            self.flood(self.connect(100), request(3, 4, struct.pack(">i", entries) + names + b"\0") * 10, 3)
+        self.assert_survives()
+
+    def test_slow_consumers_of_records_on_disk_stay_within_the_limit(self):
+        self.start()
+        self.run_producers(1, 600, 900_000)
+        for number in range(400):
+            self.connect(1, fetch(offset=number % 200))
+        self.flood([], b"")
+        self.assert_within_its_share()
+        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "g", "check.crcs": True,
+                             "enable.auto.commit": False})
+        self.addCleanup(consumer.close)
+        consumer.assign([TopicPartition("t", 0, 0)])
+        records = [consumer.poll(120) for _ in range(200)]
+        self.assertEqual([(record.error(), record.offset()) for record in records], [(None, n) for n in range(200)])
+        self.assert_survives()
+
+    def test_a_batch_that_decompresses_beyond_the_limit_is_rejected_as_too_large(self):
+        self.start()
+        for size, error in ((7 * MIB, 0), (200 * MIB, 10)):
+            body = b"\0\0\0\1" + varint(size) + bytes(size) + b"\0"
+            message = produce(batch(gzip.compress(varint(len(body)) + body), 1, attributes=1))
+            for connection in self.connect(8, message):
+                self.assertEqual(struct.unpack_from(">h", receive(connection), 19)[0], error)
+        self.assert_survives()
+
+    def test_connections_beyond_the_derived_limit_are_rejected(self):
+        self.start()
+        admitted = [connection for connection in self.connect(1100, request(18, 0, b"")) if receive(connection)]
+        self.assertIn(len(admitted), range(1000, 1025))
+        self.assertGreater(self.metric('martlet_connections_refused_total\\S*"memory_limit"'), 0)
+        self.assert_survives()
+
+
+class ImitatedFollowers(MemoryCase):
+    def imitate_followers(self, count):
+        """Returns the connections that node 1 has served as a follower's."""
+        admitted = []
+        for _ in range(count):
+            for connection in self.connect(1, request(18, 0, b"", client=b"broker-2-fetcher-0")):
+                with contextlib.suppress(ConnectionError):
+                    if receive(connection) and not connection.sendall(fetch(replica=2)) and receive(connection):
+                        admitted.append(connection)
+        return admitted
+
+    def test_imitated_followers_get_a_bounded_reserve_and_do_not_keep_a_real_follower_out(self):
+        self.create(3, max_connections=50)
+        self.cluster.start(120)
+        server = f"127.0.0.1:{self.cluster.port(2)}"
+        run("topics", "--bootstrap-server", server, "--create", "--topic", "t", "--replica-assignment", "1:3")
+        self.cluster.nodes[3].kill()
+        eventually(lambda: self.metric("kafka_server_replicamanager_underreplicatedpartitions") == 1, lambda: "a smaller ISR")
+        reserve = 2 * (8 + 2 * max(2, os.cpu_count()))
+        admitted = self.imitate_followers(50 + reserve + 30)
+        self.assertIn(len(admitted), range(50, 50 + reserve + 1))
+
+        self.flood(admitted, struct.pack(">i", 50 * MIB) + bytes(20 * MIB), 3)
+        # The budget of 256 MiB can be exceeded by one request.
+        self.assertLess(self.metric("kafka_network_socketserver_memorypoolused"), 310 * MIB)
+        self.assertGreater(self.metric("kafka_network_socketserver_memorypoolused"), 0)
+        self.cluster.nodes[3].start()
+        eventually(lambda: self.metric("kafka_server_replicamanager_underreplicatedpartitions") == 0, lambda: "a full ISR")
+
+
+if __name__ == "__main__":
+    unittest.main()

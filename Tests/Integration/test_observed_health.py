@@ -1,0 +1,70 @@
+"""`status`, `doctor` and the console report only the health that they have observed (decision 0151)."""
+
+import json
+import unittest
+
+from cluster import PORT_BASE, Cluster, run
+from console_client import ConsoleClient
+
+
+def status(servers):
+    done = run("status", "--bootstrap-server", servers, "--json", check=False)
+    return done.returncode, json.loads(done.stdout)
+
+
+class HealthCase(unittest.TestCase):
+    def start(self, cluster):
+        self.addCleanup(cluster.stop)
+        return cluster.start(120)
+
+
+class LostQuorum(HealthCase):
+    def test_killed_brokers_are_not_shown_as_up_and_the_metadata_is_shown_as_stale(self):
+        cluster = self.start(Cluster(3))
+        server = f"127.0.0.1:{cluster.port(1)}"
+        run("topics", "--bootstrap-server", server, "--create", "--topic", "t", "--replica-assignment", "1:2:3,2:3:1,3:1:2")
+        console = ConsoleClient(cluster.http_port(1))
+        page = console.wait("cluster", lambda page: [broker["state"] for broker in page["brokers"]] == ["up"] * 3)
+        self.assertFalse(page["metadata"]["isStale"])
+        code, report = status(server)
+        self.assertEqual((code, report["health"]), (0, "healthy"))
+        self.assertLess(report["metadataAgeMs"], 5000)
+
+        cluster.nodes[2].pause()
+        cluster.nodes[3].kill()
+        page = console.wait("cluster", lambda page: page["metadata"]["isStale"])
+        self.assertGreater(page["metadata"]["ageMs"], 5000)
+        self.assertEqual([broker["state"] == "up" for broker in page["brokers"]], [True, False, False])
+        self.assertEqual([broker["outOfSync"] for broker in page["brokers"]], [0, 3, 3])
+        self.assertGreater(page["totals"]["offline"], 0)
+        self.assertEqual(console.get("topics")["topics"][0]["underReplicated"], 3)
+        self.assertFalse(cluster.nodes[1].is_ready())
+        for tool in ("status", "doctor"):
+            done = run(tool, "--bootstrap-server", server, check=False)
+            self.assertEqual(done.returncode, 3)
+            self.assertRegex(done.stdout, r"Metadata: from broker 1, \d+\.\d s old \(stale\)")
+
+        cluster.nodes[2].resume()
+        console.wait("health", lambda health: not health["metadata"]["isStale"] and not health["unreachableBrokers"])
+
+
+class Disagreement(HealthCase):
+    def checks(self, servers):
+        code, report = status(servers)
+        self.assertEqual((code, report["health"]), (3, "unavailable"), report)
+        doctor = json.loads(run("doctor", "--bootstrap-server", servers, "--json", check=False).stdout)
+        return {problem["check"] for problem in report["problems"]} & {finding["check"] for finding in doctor["findings"]}
+
+    def test_bootstrap_servers_of_two_clusters_are_reported(self):
+        first, second = self.start(Cluster(1)), self.start(Cluster(1, port_base=PORT_BASE + 10))
+        self.assertIn("cluster-id-mismatch", self.checks(f"{first.bootstrap},{second.bootstrap}"))
+
+    def test_two_quorums_with_one_cluster_id_are_reported(self):
+        first, second = Cluster(1), Cluster(3, port_base=PORT_BASE + 10)
+        second.cluster_id = first.cluster_id
+        self.start(first), self.start(second)
+        self.assertIn("quorum-disagreement", self.checks(f"{first.bootstrap},{second.bootstrap}"))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,72 @@
+import Bytes
+import Controller
+import Model
+import Testing
+import Wire
+
+@testable import ClusterMembership
+
+@Suite("The probes of other brokers")
+struct PeerProbeScheduleTests {
+    private static func peer(_ id: BrokerID, epoch: Int64 = 1) -> PeerProbeSchedule.Peer {
+        PeerProbeSchedule.Peer(id: id, epoch: BrokerEpoch(epoch))
+    }
+
+    /// Runs `ticks` ticks in which every probe of broker 2 ends at once, and returns the result after each tick.
+    private func run(_ schedule: inout PeerProbeSchedule, ticks: Int, succeeds: Bool)
+        -> [PeerReachability?]
+    {
+        var results: [PeerReachability?] = []
+        for _ in 0..<ticks {
+            for peer in schedule.tick(peers: [Self.peer(2)]) {
+                schedule.probeEnded(peer, hasSucceeded: succeeds)
+            }
+            results.append(schedule.results[2])
+        }
+        return results
+    }
+
+    @Test
+    func `a peer is unreachable after the timeout and reachable after three successful probes`() {
+        var schedule = PeerProbeSchedule(timeout: .seconds(6))
+        let failing = run(&schedule, ticks: 7, succeeds: false)
+        #expect(failing.suffix(2) == [.undecided, .unreachable])
+        let recovering = run(&schedule, ticks: 7, succeeds: true)
+        #expect(recovering.suffix(2) == [.unreachable, .reachable])
+    }
+
+    @Test func `the results for a peer are discarded when the peer registers again`() {
+        var schedule = PeerProbeSchedule(timeout: .seconds(6))
+        let failing = run(&schedule, ticks: 7, succeeds: false)
+        #expect(failing.last == .unreachable)
+        let probed = schedule.tick(peers: [Self.peer(2, epoch: 9)])
+        #expect(probed == [Self.peer(2, epoch: 9)])
+        #expect(schedule.results[2] != .unreachable)
+    }
+
+    @Test func `a broker probes the four brokers that follow it in the cyclic order of IDs`() {
+        let brokers = (1...7).map { Self.peer(BrokerID(Int32($0))) }
+        #expect(PeerProbeSchedule.peers(of: 5, among: brokers).map(\.id) == [6, 7, 1, 2])
+    }
+
+    @Test
+    func `the heartbeat's tagged fields survive a round trip, and truncated fields are ignored`() {
+        let report = PeerReachabilityReport(peers: [2: .unreachable, 3: .reachable])
+        #expect(PeerReachabilityReport(in: [report.field]) == report)
+        let feedback = HeartbeatFeedback(committedOffset: 7, isUnreachable: true)
+        #expect(HeartbeatFeedback(in: [feedback.field]) == feedback)
+        #expect(
+            HeartbeatFeedback(in: [RawTaggedField(tag: HeartbeatFeedback.tag, data: .empty)]) == nil
+        )
+    }
+
+    @Test func `metadata counts as current only when the controller's offset has been applied`() {
+        var freshness = MetadataFreshness()
+        let (first, second) = (Instant.zero + .seconds(1), Instant.zero + .seconds(2))
+        freshness.heartbeatSucceeded(sentAt: first, committed: 10, applied: 5)
+        freshness.heartbeatSucceeded(sentAt: second, committed: 20, applied: 5)
+        #expect(freshness.currentAsOf == nil)
+        freshness.offsetApplied(10)
+        #expect(freshness.currentAsOf == first)
+    }
+}

@@ -1,0 +1,39 @@
+import Testing
+
+@testable import ServerCore
+
+@Suite("The division of the memory limit")
+struct MemoryPlanTests {
+    @Test func `a node without a memory limit keeps the default budgets`() {
+        let plan = MemoryPlan.unlimited
+        #expect(
+            plan.requestBytes == RequestBudget.defaultLimit
+                && plan.responseBytes == ResponseBudget.defaultLimit)
+        #expect(plan.connectionsMax == .max && plan.requestSizeMax == .max)
+        #expect(!plan.isSmall && plan.socketBufferBytes == nil)
+    }
+
+    @Test(arguments: [1, 96 << 20, 768 << 20, 48 << 30])
+    func `the budgets fit into the memory limit and allow a batch of the default size`(limit: Int)
+        throws
+    {
+        let plan = MemoryPlan(limit: limit)
+        let budgets = [
+            2 * plan.requestBytes, 5 * plan.peerRequestBytes, plan.responseBytes,
+            plan.fileBufferBytes,
+            plan.replicaFetchBytes, plan.decompressedBytesMax, plan.cleanerBytes,
+            plan.fetchSessionPartitionsMax * MemoryPlan.bytesPerSessionPartition,
+            plan.connectionsMax * MemoryPlan.bytesPerConnection,
+        ]
+        #expect(budgets.reduce(0, +) < (try #require(plan.limit)))
+        #expect(plan.requestSizeMax >= 2 << 20 && plan.decompressedBytesMax >= 2 << 20)
+    }
+
+    @Test func `a connection counts towards its limit until its slot is released`() {
+        let counter = ConnectionCounter()
+        var slot = counter.acquire(limit: 1)
+        #expect(slot != nil && counter.acquire(limit: 1) == nil)
+        slot = nil
+        #expect(counter.acquire(limit: 1) != nil)
+    }
+}
