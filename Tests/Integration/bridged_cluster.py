@@ -35,7 +35,7 @@ def missing_prerequisite():
 
 
 def isolated(test):
-    """Runs a test in a child process that was started with the `ISOLATED` prefix. Its module must run `unittest.main`."""
+    """Runs a test in a child process with the `ISOLATED` prefix. The test's module must run `unittest.main`."""
     @functools.wraps(test)
     def wrapper(self):
         if os.environ.get("MARTLET_TEST_ISOLATED"):
@@ -43,7 +43,8 @@ def isolated(test):
         if missing_prerequisite():
             self.skipTest(missing_prerequisite())
         child = subprocess.run(
-            [*ISOLATED, sys.executable, sys.modules[test.__module__].__file__, f"{type(self).__name__}.{test.__name__}"],
+            [*ISOLATED, sys.executable, sys.modules[test.__module__].__file__,
+             f"{type(self).__name__}.{test.__name__}"],
             env={**os.environ, "MARTLET_TEST_ISOLATED": "1"}, capture_output=True, text=True)
         self.assertEqual(child.returncode, 0, child.stdout + child.stderr)
     return wrapper
@@ -82,7 +83,8 @@ class BridgedCluster(Cluster):
         flags = "match u8 0x02 0x12 at 33" if only_new_connections else ""
         for source in sources:
             tc = f"tc -n n{source}"
-            shell(f"({tc} qdisc show dev eth0 | grep -q prio || ({tc} qdisc add dev eth0 root handle 1: prio bands 4 "
+            shell(f"({tc} qdisc show dev eth0 | grep -q htb || ({tc} qdisc add dev eth0 root handle 1: htb "
+                  f"&& {tc} class add dev eth0 parent 1: classid 1:4 htb rate 1mbit "
                   f"&& {tc} qdisc add dev eth0 parent 1:4 pfifo limit 0)) "
                   f"&& {tc} filter add dev eth0 parent 1: protocol ip u32 match ip dst {self.host(target)} "
                   f"match ip dport {self.port(target)} 0xffff {flags} flowid 1:4")

@@ -12,13 +12,14 @@ import unittest
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from cluster import Cluster, batch, many_descriptors, run
+from cluster import Cluster, batch, decode_binary, decode_binary_at, many_descriptors, run
 from databases import eventually
 
 MIB = 1 << 20
 LIMIT = 128 * MIB
 # The broker process must leave a quarter of the limit to the child process that serves the console.
 BROKER_SHARE = LIMIT * 3 // 4
+UNDER_REPLICATED = "kafka_server_replicamanager_underreplicatedpartitions"
 
 
 def string(text):
@@ -59,7 +60,7 @@ def receive(connection):
 
     with contextlib.suppress(ConnectionError):
         prefix = read(4)
-        return prefix and read(struct.unpack(">i", prefix)[0])
+        return prefix and read(decode_binary(">i", prefix)[0])
 
 
 def write(bootstrap, count, size):
@@ -115,7 +116,7 @@ class MemoryCase(unittest.TestCase):
 
 
 class SmallContainer(MemoryCase):
-    def start(self, nodes=1):
+    def start(self, nodes=1, **properties):
         is_v1 = os.path.isdir("/sys/fs/cgroup/memory")
         group = f"/sys/fs/cgroup/{'memory/' if is_v1 else ''}martlet-test-{os.getpid()}"
         try:
@@ -125,7 +126,7 @@ class SmallContainer(MemoryCase):
                 file.write(str(LIMIT))
         except OSError as error:
             self.skipTest(f"This test needs root and the cgroup memory controller: {error}")
-        self.create(nodes)
+        self.create(nodes, **properties)
         self.node.prefix = ["sh", "-c", f'echo $$ > {group}/cgroup.procs && exec "$@"', "sh"]
         self.cluster.start(120)
         self.cluster.create_topic("t", 3)
@@ -202,8 +203,25 @@ class SmallContainer(MemoryCase):
             body = b"\0\0\0\1" + varint(size) + bytes(size) + b"\0"
             message = produce(batch(gzip.compress(varint(len(body)) + body), 1, attributes=1))
             for connection in self.connect(8, message):
-                self.assertEqual(struct.unpack_from(">h", receive(connection), 19)[0], error)
+                self.assertEqual(decode_binary_at(">h", receive(connection), 19)[0], error)
         self.assert_survives()
+
+    def test_new_group_members_are_rejected_near_the_limit_while_records_are_still_accepted(self):
+        self.start(group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1)
+        [connection] = self.connect(1, request(10, 0, string(b"g")))
+        receive(connection)
+
+        def join(number):
+            """Joins a new group with 900 kB of metadata. Returns None if the node closes the connection."""
+            protocols = struct.pack(">i", 1) + string(b"range") + struct.pack(">i", 900_000) + bytes(900_000)
+            connection.sendall(request(11, 1, string(b"g%d" % number) + struct.pack(">ii", 600000, 600000)
+                                       + string(b"") + string(b"consumer") + protocols))
+            return receive(connection)
+
+        eventually(lambda: join(0)[4:6] == b"\0\0", "the group coordinator")
+        self.assertIn(next(number for number in range(1, 300) if not join(number)), range(30, 100))
+        self.assertIn("limit=state_memory", self.node.tail())
+        self.run_producers(1, 3, 50_000)
 
     def test_connections_beyond_the_derived_limit_are_rejected(self):
         self.start()
@@ -230,7 +248,7 @@ class ImitatedFollowers(MemoryCase):
         server = f"127.0.0.1:{self.cluster.port(2)}"
         run("topics", "--bootstrap-server", server, "--create", "--topic", "t", "--replica-assignment", "1:3")
         self.cluster.nodes[3].kill()
-        eventually(lambda: self.metric("kafka_server_replicamanager_underreplicatedpartitions") == 1, lambda: "a smaller ISR")
+        eventually(lambda: self.metric(UNDER_REPLICATED) == 1, lambda: "a smaller ISR")
         reserve = 2 * (8 + 2 * max(2, os.cpu_count()))
         admitted = self.imitate_followers(50 + reserve + 30)
         self.assertIn(len(admitted), range(50, 50 + reserve + 1))
@@ -240,7 +258,7 @@ class ImitatedFollowers(MemoryCase):
         self.assertLess(self.metric("kafka_network_socketserver_memorypoolused"), 310 * MIB)
         self.assertGreater(self.metric("kafka_network_socketserver_memorypoolused"), 0)
         self.cluster.nodes[3].start()
-        eventually(lambda: self.metric("kafka_server_replicamanager_underreplicatedpartitions") == 0, lambda: "a full ISR")
+        eventually(lambda: self.metric(UNDER_REPLICATED) == 0, lambda: "a full ISR")
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ import unittest
 
 from cluster import PORT_BASE, Cluster, run
 from console_client import ConsoleClient
+from databases import eventually
 
 
 def status(servers):
@@ -22,7 +23,8 @@ class LostQuorum(HealthCase):
     def test_killed_brokers_are_not_shown_as_up_and_the_metadata_is_shown_as_stale(self):
         cluster = self.start(Cluster(3))
         server = f"127.0.0.1:{cluster.port(1)}"
-        run("topics", "--bootstrap-server", server, "--create", "--topic", "t", "--replica-assignment", "1:2:3,2:3:1,3:1:2")
+        run("topics", "--bootstrap-server", server, "--create", "--topic", "t",
+            "--replica-assignment", "1:2:3,2:3:1,3:1:2")
         console = ConsoleClient(cluster.http_port(1))
         page = console.wait("cluster", lambda page: [broker["state"] for broker in page["brokers"]] == ["up"] * 3)
         self.assertFalse(page["metadata"]["isStale"])
@@ -43,9 +45,23 @@ class LostQuorum(HealthCase):
             done = run(tool, "--bootstrap-server", server, check=False)
             self.assertEqual(done.returncode, 3)
             self.assertRegex(done.stdout, r"Metadata: from broker 1, \d+\.\d s old \(stale\)")
+            self.assertNotIn(" 0 under-replicated", done.stdout)
 
         cluster.nodes[2].resume()
         console.wait("health", lambda health: not health["metadata"]["isStale"] and not health["unreachableBrokers"])
+
+    def test_a_controller_without_a_majority_is_not_ready(self):
+        cluster = Cluster(3, process_roles="controller")
+        for number, node in cluster.nodes.items():
+            node.write_config(listeners=f"CONTROLLER://127.0.0.1:{cluster.controller_port(number)}")
+        self.start(cluster)
+        leader = eventually(cluster.controller, "an active controller")
+        follower, other = (node for number, node in cluster.nodes.items() if number != leader)
+        other.pause()
+        cluster.nodes[leader].pause()
+        eventually(lambda: not follower.is_ready(), "status 503 from /ready")
+        other.resume()
+        follower.wait_ready(120)
 
 
 class Disagreement(HealthCase):
@@ -53,7 +69,8 @@ class Disagreement(HealthCase):
         code, report = status(servers)
         self.assertEqual((code, report["health"]), (3, "unavailable"), report)
         doctor = json.loads(run("doctor", "--bootstrap-server", servers, "--json", check=False).stdout)
-        return {problem["check"] for problem in report["problems"]} & {finding["check"] for finding in doctor["findings"]}
+        reported = {problem["check"] for problem in report["problems"]}
+        return reported & {finding["check"] for finding in doctor["findings"]}
 
     def test_bootstrap_servers_of_two_clusters_are_reported(self):
         first, second = self.start(Cluster(1)), self.start(Cluster(1, port_base=PORT_BASE + 10))

@@ -17,7 +17,7 @@ FAILOVER_SECONDS = 15
 
 
 class UnreachableBrokerCase(unittest.TestCase):
-    def start(self, cluster, assignment="1:2:3,1:2"):
+    def start(self, cluster, assignment="1:2:3,1:2:3"):
         """Starts the cluster with an idle topic whose partitions broker 1 leads."""
         self.cluster = cluster
         self.addCleanup(cluster.stop)
@@ -33,13 +33,15 @@ class UnreachableBrokerCase(unittest.TestCase):
         return Producer({"bootstrap.servers": self.server, "acks": "all", "log_level": 0})
 
     def partitions(self, topic="t"):
-        return [partition for _, partition in sorted(self.producer().list_topics(topic, 30).topics[topic].partitions.items())]
+        partitions = self.producer().list_topics(topic, 30).topics[topic].partitions
+        return [partition for _, partition in sorted(partitions.items())]
 
     def leaders(self, topic="t"):
         return [partition.leader for partition in self.partitions(topic)]
 
     def wait_for_leaders(self, leaders, topic="t", timeout=120):
-        eventually(lambda: self.leaders(topic) == leaders, lambda: f"leaders {leaders}, not {self.leaders(topic)}", timeout)
+        eventually(lambda: self.leaders(topic) == leaders,
+                   lambda: f"leaders {leaders}, not {self.leaders(topic)}", timeout)
 
     def assert_leaders_stay(self, leaders, seconds):
         deadline = time.monotonic() + seconds
@@ -76,8 +78,8 @@ class Firewall(UnreachableBrokerCase):
         self.assert_leadership_moves_until_the_fault_ends(lambda: self.cluster.unblock([2, 3]))
 
     @isolated
-    def test_leadership_moves_while_only_new_connections_to_the_leader_fail(self):
-        self.start(BridgedCluster(**SETTINGS))
+    def test_leadership_of_two_replicas_moves_while_only_new_connections_to_the_leader_fail(self):
+        self.start(BridgedCluster(**SETTINGS), assignment="1:2,1:2")
         self.assert_writes_are_acknowledged()
         self.cluster.block_broker_port(1, [2, 3], only_new_connections=True)
         self.assert_leadership_moves_until_the_fault_ends(lambda: self.cluster.unblock([2, 3]))
@@ -88,7 +90,7 @@ class Firewall(UnreachableBrokerCase):
         for target, sources in ((1, [2, 3]), (2, [3]), (3, [2])):
             self.cluster.block_broker_port(target, sources)
         for follower in (2, 3):
-            eventually(lambda: self.cluster.nodes[follower].tail(1000).count("peerUnreachable") == 2, lambda: "both reports")
+            eventually(lambda: self.cluster.nodes[follower].tail(1000).count("peerUnreachable") == 2, "both reports")
         self.assert_leaders_stay([1, 1], 4)
         self.assertTrue(self.cluster.nodes[1].is_ready())
 

@@ -23,7 +23,7 @@ enum ServerStart {
         "usage: martlet server-start server.properties [--override property=value]..."
 
     /// The division of the container's memory limit into the broker's budgets.
-    private static let memory = MemoryPlan(limit: CgroupMemoryLimit.current?.brokerProcessBytes)
+    private static let memory = MemoryPlan.ofCurrentCgroup
 
     /// Runs the node and returns the process exit code.
     static func run(_ words: [String]) -> Int32 {

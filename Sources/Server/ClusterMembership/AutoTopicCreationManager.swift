@@ -34,6 +34,11 @@ package final class AutoTopicCreationManager {
     /// Starts to create the topics listed in a Metadata request, unless their creation is already in flight. No client
     /// receives the result, so failures are logged.
     package func autoCreate(_ names: [Identifier]) {
+        guard !node.memory.isStateMemoryExhausted() else {
+            return node.log.write(
+                .warn, "autoTopicCreationFailed", peer: "memory",
+                ["cause": "The node is close to its memory limit."])
+        }
         let new = names.filter { waiting[$0] == nil }.prefix(Self.inFlightMax - waiting.count)
         create(Array(new)) { [log = node.log] failures in
             guard let first = failures.min(by: { $0.key < $1.key }) else { return }

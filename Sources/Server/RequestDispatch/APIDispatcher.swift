@@ -41,7 +41,11 @@ package final class APIDispatcher: RequestHandler {
         }
         do throws(DecodeError) {
             let scope = RequestScope(context: context, shard: shard, connection: connection)
-            if let allowed = try scope.authorizedScope { try entry.handle(allowed) }
+            if let allowed = try scope.authorizedScope,
+                try !allowed.rejectIfStateMemoryIsExhausted()
+            {
+                try entry.handle(allowed)
+            }
             if let connection, connection.isFromNode == nil, !header.apiKey.isHandshake {
                 connection.isFromNode = false
             }

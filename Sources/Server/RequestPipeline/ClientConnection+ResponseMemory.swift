@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Model
 internal import Ports
-internal import ServerCore
+package import ServerCore
 internal import Telemetry
 internal import Wire
 
@@ -130,7 +130,7 @@ extension ClientConnection {
     }
 
     /// Counts and logs that the connection is being closed because of `limit`.
-    func reportLimitExceeded(_ limit: RequestLimit, _ cause: String) {
+    package func reportLimitExceeded(_ limit: RequestLimit, _ cause: String) {
         server.metrics.limitReached(limit)
         server.context.node.log.write(
             .warn, "connectionClosedByLimit", peer: PeerAddress.host(of: peer),

@@ -453,6 +453,8 @@ void martlet_set_malloc_thresholds(int trim_threshold, int mmap_threshold) {
     mallopt(M_MMAP_THRESHOLD, mmap_threshold);
 }
 
+int martlet_trim_heaps(void) { return malloc_trim(0); }
+
 void martlet_set_heap_growth(int size) {
     mallopt(M_TOP_PAD, size);
     mallopt(M_TRIM_THRESHOLD, INT_MAX);

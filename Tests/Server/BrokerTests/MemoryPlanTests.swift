@@ -25,7 +25,8 @@ struct MemoryPlanTests {
             plan.fetchSessionPartitionsMax * MemoryPlan.bytesPerSessionPartition,
             plan.connectionsMax * MemoryPlan.bytesPerConnection,
         ]
-        #expect(budgets.reduce(0, +) < (try #require(plan.limit)))
+        let available = try #require(plan.limit)
+        #expect(budgets.reduce(0, +) < available)
         #expect(plan.requestSizeMax >= 2 << 20 && plan.decompressedBytesMax >= 2 << 20)
     }
 

@@ -9,12 +9,15 @@ struct UnreachableBrokerTests {
     /// A link from one broker to the broker port of another broker.
     private typealias Link = (from: BrokerID, to: BrokerID)
 
+    /// Starts `brokers`, and creates the topics t0, t1, … with one partition for each replica list in `assignments`.
     private static func fixture(_ brokers: [BrokerID] = [1, 2, 3], _ assignments: [[BrokerID]])
         throws -> ControllerFixture
     {
         var fixture = ControllerFixture(elr: true)
         try fixture.start(brokers)
-        try fixture.create("t", assignments)
+        for (index, replicas) in assignments.enumerated() {
+            try fixture.create(Identifier("t\(index)"), [replicas])
+        }
         return fixture
     }
 
@@ -44,9 +47,9 @@ struct UnreachableBrokerTests {
         var fixture = try Self.fixture([1, 2, 3], [[1, 2, 3], [1, 3], [1]])
         try report([(2, 1), (3, 1)], to: &fixture)
         #expect(try report([(2, 1), (3, 1)], to: &fixture) == [1])
-        let leaders = [0, 1, 2].map { fixture.partition("t", $0)?.leader }
+        let leaders = ["t0", "t1", "t2"].map { fixture.partition(Identifier($0))?.leader }
         #expect(leaders == [2, 3, 1])
-        #expect(fixture.partition("t")?.isr == [1, 2, 3])
+        #expect(fixture.partition("t0")?.isr == [1, 2, 3])
     }
 
     @Test
@@ -60,14 +63,14 @@ struct UnreachableBrokerTests {
         #expect(rejected.map { $0.error?.code } == [.preferredLeaderNotAvailable])
         try report([], to: &fixture)
         fixture.applyResult(fixture.controller.electLeaders(of: nil, isUnclean: false))
-        #expect(fixture.partition("t")?.leader == 1)
+        #expect(fixture.partition("t0")?.leader == 1)
     }
 
     @Test func `an unreachable broker is elected if it is the last in-sync replica`() throws {
         var fixture = try Self.fixture([1, 2, 3], [[2, 1]])
         try report([(2, 1), (3, 1)], to: &fixture)
         try fixture.heartbeat(2, fence: true)
-        #expect(fixture.partition("t")?.leader == 1)
+        #expect(fixture.partition("t0")?.leader == 1)
     }
 
     @Test func `a leader that can neither be reached nor reach its successor leaves the ISR`()
@@ -75,8 +78,8 @@ struct UnreachableBrokerTests {
     {
         var fixture = try Self.fixture([1, 2, 3], [[1, 2, 3]])
         try report([(2, 1), (3, 1), (1, 2), (1, 3)], to: &fixture)
-        #expect(fixture.partition("t")?.leader == 2)
-        #expect(fixture.partition("t")?.isr == [2, 3])
+        #expect(fixture.partition("t0")?.leader == 2)
+        #expect(fixture.partition("t0")?.isr == [2, 3])
     }
 
     @Test
@@ -89,7 +92,7 @@ struct UnreachableBrokerTests {
             try report(failed, to: &fixture)
             #expect(try report(failed, to: &fixture) == [])
             #expect(
-                fixture.partition("t", 0)?.leader == 1 && fixture.partition("t", 1)?.leader == 1)
+                fixture.partition("t0")?.leader == 1 && fixture.partition("t1")?.leader == 1)
         }
     }
 
@@ -100,14 +103,14 @@ struct UnreachableBrokerTests {
         fixture.controller.resign()
         fixture.append(fixture.controller.becomeActive(term: 2, now: fixture.now, bootstrap: []))
         try report([(2, 1)], from: [2, 1, 2, 1], to: &fixture)
-        #expect(fixture.partition("t")?.leader == 1)
+        #expect(fixture.partition("t0")?.leader == 1)
     }
 
     @Test func `with two brokers leadership moves only if the opposite direction works`() throws {
         var fixture = try Self.fixture([1, 2], [[1, 2]])
         try report([(2, 1), (1, 2)], from: [1, 2, 1, 2], to: &fixture)
-        #expect(fixture.partition("t")?.leader == 1)
+        #expect(fixture.partition("t0")?.leader == 1)
         try report([(2, 1)], from: [1, 2, 1], to: &fixture)
-        #expect(fixture.partition("t")?.leader == 2)
+        #expect(fixture.partition("t0")?.leader == 2)
     }
 }

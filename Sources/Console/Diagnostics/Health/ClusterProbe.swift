@@ -68,7 +68,7 @@ package actor ClusterProbe {
     package func confirmedResult() async -> Outcome {
         let start = SystemClock.monotonic()
         while true {
-            let outcome = await run()
+            let outcome = await run(awaitsAllServers: true)
             guard !HealthAssessment(outcome).suspected.isEmpty,
                 SystemClock.monotonic() - start < Self.confirmationTime
             else { return outcome }
@@ -78,10 +78,14 @@ package actor ClusterProbe {
 
     /// Probes the cluster once.
     ///
-    /// - Parameter isQuick: if true, the round skips the listing of all topics while every broker is healthy.
-    package func run(isQuick: Bool = false) async -> Outcome {
+    /// - Parameters:
+    ///   - isQuick: if true, the round skips the listing of all topics while every broker is healthy.
+    ///   - awaitsAllServers: if true, the round also waits for the bootstrap servers that the cluster does not list,
+    ///     because they may belong to another cluster.
+    package func run(isQuick: Bool = false, awaitsAllServers: Bool = false) async -> Outcome {
         let start = SystemClock.monotonic()
         var round = ProbeRound(isControllers: configuration.endpointType == .controllers)
+        round.awaitsAllServers = awaitsAllServers
         round = await query(
             configuration.bootstrapServers + knownBrokers, extending: round,
             quorumTimeout: Self.quorumTimeout)

@@ -18,6 +18,8 @@ package struct ProbeRound: Sendable {
 
     /// True if the servers are controllers (`--bootstrap-controller`).
     let isControllers: Bool
+    /// True if the round is not complete until every server has responded or failed, except for the fenced brokers.
+    var awaitsAllServers = false
     /// The servers that were contacted, bootstrap servers first.
     var addresses: [ServerAddress] = []
     /// The DescribeCluster result of each server.
@@ -78,7 +80,9 @@ package struct ProbeRound: Sendable {
     var isComplete: Bool {
         guard let source else { return false }
         if isControllers, leader(through: source.address) != nil { return true }
-        return requiredAddresses.allSatisfy { clusters[$0] != nil }
+        let fenced = source.cluster.nodes.filter(\.isFenced).map(\.address)
+        let others = awaitsAllServers ? addresses.filter { !fenced.contains($0) } : []
+        return (requiredAddresses + others).allSatisfy { clusters[$0] != nil }
             && responsive.allSatisfy { quorums[$0.address] != nil }
     }
 

@@ -1,3 +1,4 @@
+internal import Configuration
 internal import Model
 internal import Ports
 internal import Raft
@@ -29,6 +30,7 @@ extension RaftDriver {
     func leaderConfirmed() {
         guard let ended = outage else { return }
         outage = nil
+        node.health.isQuorumUnavailable = false
         if let outageTimer { loop.cancelTimer(outageTimer) }
         outageTimer = nil
         if ended.isReported { node.log.info("quorumAvailable", ["after": loop.now - ended.since]) }
@@ -50,6 +52,8 @@ extension RaftDriver {
                 "duration": loop.now - current.since, "cause": clusterIDMismatch ?? diagnosis.cause,
                 "remedy": diagnosis.remedy,
             ])
+        // A broker's readiness depends on its lease instead. A voter still knows the last leader during an outage.
+        node.health.isQuorumUnavailable = !node.configuration.isBroker
         outage?.isReported = true
         outage?.responding = []
         scheduleOutageReport(after: QuorumOutage.reportInterval)

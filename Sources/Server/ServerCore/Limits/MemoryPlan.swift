@@ -20,6 +20,9 @@ public struct MemoryPlan: Sendable {
     /// The bytes that the broker process may use, or nil if it has no limit.
     public let limit: Int?
 
+    /// Returns true if the process uses more than `stateThresholdBytes`. The executable supplies the measurement.
+    public var isStateMemoryExhausted: @Sendable () -> Bool = { false }
+
     public init(limit: Int?) { self.limit = limit.map { max($0, Self.limitMin) } }
 
     /// Returns the limit divided by `divisor`, but at most `maximum`.
@@ -29,6 +32,9 @@ public struct MemoryPlan: Sendable {
 
     /// True if the node uses small socket buffers and reads, and returns freed memory to the kernel at once.
     public var isSmall: Bool { limit ?? .max < Self.smallLimitMax }
+
+    /// The memory use above which the node rejects the requests that add topics, group members, offsets or producers.
+    public var stateThresholdBytes: Int? { limit.map { $0 / 8 * 7 } }
 
     /// The largest number of data loops. Each loop has its own buffers and caches.
     public var dataLoopsMax: Int { max(share(48) >> 20, 2) }

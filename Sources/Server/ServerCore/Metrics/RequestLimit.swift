@@ -12,6 +12,8 @@ public enum RequestLimit: String, CaseIterable, Sendable {
     case responseMemory = "response_memory"
     /// The client did not read its responses while response memory was exhausted.
     case slowReader = "slow_reader"
+    /// The request would have added state while the node was close to its memory limit.
+    case stateMemory = "state_memory"
     /// A fetch sent small record sets from their files instead of copying them.
     case fetchCopy = "fetch_copy"
     /// A fetch session exceeded a limit of `FetchSessionLimits`.

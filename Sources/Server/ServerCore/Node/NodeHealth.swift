@@ -26,6 +26,7 @@ public final class NodeHealth: Sendable {
 
     private struct State {
         var heartbeat = HeartbeatState()
+        var isQuorumUnavailable = false
         var stalledDirectories: [String] = []
         var metadataLoopRan: Instant?
         var dataLoopsRan: [Instant?]
@@ -49,6 +50,12 @@ public final class NodeHealth: Sendable {
         set { state.withLock { $0.heartbeat = newValue } }
     }
 
+    /// True if this node is only a controller, and has had no working quorum leader for several seconds.
+    public var isQuorumUnavailable: Bool {
+        get { state.withLock { $0.isQuorumUnavailable } }
+        set { state.withLock { $0.isQuorumUnavailable = newValue } }
+    }
+
     /// Records that the metadata loop is responsive. That loop calls this method once a second.
     public func metadataLoopRan(at now: Instant) { state.withLock { $0.metadataLoopRan = now } }
 
@@ -60,7 +67,7 @@ public final class NodeHealth: Sendable {
     /// Returns why the node cannot serve at the moment, or nil.
     public func readinessProblem(at now: Instant) -> String? {
         guard let path = stalledDirectories.first else {
-            return blockedLoop(longerThan: Self.readyLoopDelayMax, at: now) ?? heartbeatProblem
+            return blockedLoop(longerThan: Self.readyLoopDelayMax, at: now) ?? clusterProblem
         }
         return "the disk of \(path) is stalled: a sync exceeds log.flush.stall.ms"
     }
@@ -70,7 +77,8 @@ public final class NodeHealth: Sendable {
         blockedLoop(longerThan: Self.liveLoopDelayMax, at: now)
     }
 
-    private var heartbeatProblem: String? {
+    private var clusterProblem: String? {
+        if isQuorumUnavailable { return "the metadata quorum has no leader" }
         let heartbeat = heartbeatState
         if heartbeat.isUnreachable {
             return

@@ -136,6 +136,8 @@ int martlet_affinity_count(void);
 /// Makes malloc retain up to `trim_threshold` free bytes at the top of each heap, and serve blocks smaller than
 /// `mmap_threshold` from heaps.
 void martlet_set_malloc_thresholds(int trim_threshold, int mmap_threshold);
+/// Returns the free pages of all of malloc's heaps to the kernel. Returns 1 if it released memory, and 0 otherwise.
+int martlet_trim_heaps(void);
 /// Makes malloc's main heap grow in steps of `size` bytes and never shrink. The first step uses 2 MiB pages.
 void martlet_set_heap_growth(int size);
 /// CPU time this process has used, in nanoseconds.

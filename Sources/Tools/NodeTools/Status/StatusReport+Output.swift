@@ -28,9 +28,12 @@ extension StatusReport {
             return "Quorum: unknown (\(error.description))"
         }
         let count = quorum.voters.count
+        let disagrees = problems.contains {
+            ["quorum-disagreement", "metadata-divergence"].contains($0.check)
+        }
         let active = nodes.count { $0.quorumRole == "leader" || $0.quorumRole == "follower" }
         return "Quorum: leader \(quorum.leaderID.rawValue), epoch \(quorum.leaderEpoch.rawValue), "
-            + "\(active) of \(count) voters active"
+            + "\(active) of \(count) voters active" + (disagrees ? ", but the nodes disagree" : "")
     }
 
     private var nodeLines: [String] {

@@ -136,7 +136,9 @@ struct StatusReport: Sendable {
 
     private static func partitions(_ snapshot: ClusterSnapshot) -> [Partition] {
         let found = snapshot.partitions.compactMap { topic, partition -> Partition? in
-            let inSync = partition.inSyncReplicas.count
+            // Without an active controller, a broker that does not respond stays in the ISR.
+            let responding = partition.inSyncReplicas.filter { !snapshot.isUnresponsive($0) }
+            let inSync = responding.count
             let state: Partition.State
             if partition.leader == .none {
                 state = .offline
@@ -147,7 +149,7 @@ struct StatusReport: Sendable {
                 let copying = (snapshot.addingReplicas[name] ?? []).filter {
                     snapshot.reachability[$0] == .reachable
                 }
-                let isCopying = copying.union(partition.inSyncReplicas).isSuperset(
+                let isCopying = copying.union(responding).isSuperset(
                     of: partition.replicas)
                 state =
                     inSync < topic.minInSync ?? 1

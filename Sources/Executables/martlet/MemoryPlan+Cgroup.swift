@@ -1,0 +1,14 @@
+internal import Platform
+internal import ServerCore
+
+extension MemoryPlan {
+    /// The plan for the broker's share of this process's cgroup memory limit.
+    static var ofCurrentCgroup: MemoryPlan {
+        var plan = MemoryPlan(limit: CgroupMemoryLimit.current?.brokerProcessBytes)
+        if let threshold = plan.stateThresholdBytes {
+            let monitor = ProcessMemoryMonitor(thresholdBytes: threshold)
+            plan.isStateMemoryExhausted = { monitor.isExceeded }
+        }
+        return plan
+    }
+}
