@@ -18,6 +18,8 @@ public struct BrokerHeartbeat: Sendable {
     public var logEnds: [ReplicaLogEnd] = []
     /// The IDs of the rejected processes that the previous heartbeat response listed for this broker.
     public var echoedProcessIDs: [UUID] = []
+    /// The results of the broker's attempts to connect to other brokers (decision 0150).
+    public var peers: [BrokerID: PeerReachability] = [:]
 
     public init(
         broker: BrokerID, epoch: BrokerEpoch, metadataOffset: Offset, wantsFence: Bool = false,
@@ -44,6 +46,8 @@ public struct BrokerHeartbeatReply: Hashable, Sendable {
     public var logEndRequests: [LogEndRequest] = []
     /// The duplicates of all brokers, and the processes that recently tried to register with this broker's ID.
     public var rejectedProcesses: [RejectedProcess] = []
+    /// True if the other brokers cannot connect to this broker (decision 0150).
+    public var isUnreachable = false
 
     public init(isCaughtUp: Bool, isFenced: Bool, shouldShutDown: Bool) {
         self.isCaughtUp = isCaughtUp
@@ -74,17 +78,20 @@ extension Controller {
         guard active != nil else { throw notControllerError }
         active?.liveness.recordHeartbeat(
             request.broker, at: now, metadataOffset: request.metadataOffset)
+        recordReachability(request)
 
         var draft = draft
         updateDirectories(request, of: broker, in: &draft)
         let next = nextState(of: broker, request)
         transition(broker, to: next, in: &draft)
+        moveLeadersFromUnreachableBrokers(in: &draft, now: now)
         var reply = BrokerHeartbeatReply(
             isCaughtUp: isCaughtUp(broker, request),
             isFenced: next == .fenced || next == .stopping, shouldShutDown: next == .stopping)
         reply.logEndRequests = exchangeLogEnds(with: request, in: &draft, now: now)
         reply.rejectedProcesses =
             active?.rejectedProcesses.recordHeartbeat(request, of: broker, now: now) ?? []
+        reply.isUnreachable = unreachableBrokers.contains(broker.id)
         return ControllerResult(draft.records, reply)
     }
 

@@ -44,6 +44,7 @@ public struct Controller: Sendable {
     struct ActiveState: Sendable {
         let term: Term
         var liveness = BrokerHeartbeatManager()
+        var reachability = BrokerReachabilityTracker()
         var timers: ControllerTimers
         var balancer: BalancerSession
         var logComparisons = LogComparisonManager()
@@ -63,7 +64,11 @@ public struct Controller: Sendable {
     public var lastPendingOffset: Offset? { active?.lastPending }
 
     /// A working copy of the latest metadata image, in which an operation collects its records.
-    var draft: MetadataDraft { MetadataDraft(from: image, defaults: defaults) }
+    var draft: MetadataDraft {
+        var draft = MetadataDraft(from: image, defaults: defaults)
+        draft.unreachableBrokers = unreachableBrokers
+        return draft
+    }
 }
 
 // MARK: - The committed log

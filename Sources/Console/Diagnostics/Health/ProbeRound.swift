@@ -18,6 +18,8 @@ package struct ProbeRound: Sendable {
 
     /// True if the servers are controllers (`--bootstrap-controller`).
     let isControllers: Bool
+    /// True if the round is not complete until every server has responded or failed, except for the fenced brokers.
+    var awaitsAllServers = false
     /// The servers that were contacted, bootstrap servers first.
     var addresses: [ServerAddress] = []
     /// The DescribeCluster result of each server.
@@ -36,6 +38,16 @@ package struct ProbeRound: Sendable {
             found.append((address, cluster))
         }
         return found
+    }
+
+    /// The responses of all servers that described their cluster, whichever cluster that is.
+    private var views: [ServerView] {
+        addresses.compactMap { address in
+            guard case .success(let cluster)? = clusters[address] else { return nil }
+            var view = ServerView(address: address, cluster: cluster)
+            if case .success(let quorum)? = quorums[address] { view.quorum = quorum }
+            return view
+        }
     }
 
     /// The servers whose DescribeCluster request failed.
@@ -68,7 +80,9 @@ package struct ProbeRound: Sendable {
     var isComplete: Bool {
         guard let source else { return false }
         if isControllers, leader(through: source.address) != nil { return true }
-        return requiredAddresses.allSatisfy { clusters[$0] != nil }
+        let fenced = source.cluster.nodes.filter(\.isFenced).map(\.address)
+        let others = awaitsAllServers ? addresses.filter { !fenced.contains($0) } : []
+        return (requiredAddresses + others).allSatisfy { clusters[$0] != nil }
             && responsive.allSatisfy { quorums[$0.address] != nil }
     }
 
@@ -86,6 +100,7 @@ package struct ProbeRound: Sendable {
         guard let source else { return nil }
         var snapshot = ClusterSnapshot(cluster: source.cluster, now: now)
         snapshot.quorum = quorums[source.address] ?? .failure(.closed)
+        snapshot.views = views
         for node in snapshot.unfencedBrokers {
             let reachability = reachability(
                 of: node, failingFor: failingFor[node.address] ?? .zero, snapshot)

@@ -1,6 +1,7 @@
 internal import ClusterMembership
 internal import Controller
 internal import KRaftServer
+internal import Metadata
 internal import Model
 internal import WireMessages
 
@@ -23,7 +24,9 @@ enum BrokerHeartbeatHandler {
         heartbeat.logEnds = MembershipFields.logEnds(in: request.unknownTaggedFields)
         heartbeat.echoedProcessIDs = MembershipFields.echoedProcessIDs(
             in: request.unknownTaggedFields)
-        driver.heartbeat(heartbeat) { outcome in
+        let report = PeerReachabilityReport(in: request.unknownTaggedFields)
+        heartbeat.peers = report?.peers ?? [:]
+        driver.heartbeat(heartbeat) { [unowned driver] outcome in
             var response = BrokerHeartbeatResponse()
             switch outcome {
             case .success(let reply):
@@ -31,6 +34,12 @@ enum BrokerHeartbeatHandler {
                 response.isFenced = reply.isFenced
                 response.shouldShutDown = reply.shouldShutDown
                 response.unknownTaggedFields += MembershipFields.fields(reply)
+                if report != nil {
+                    let feedback = HeartbeatFeedback(
+                        committedOffset: driver.image.position.lastOffset,
+                        isUnreachable: reply.isUnreachable)
+                    response.unknownTaggedFields.append(feedback.field)
+                }
             case .failure(let error): response.errorCode = error.code
             }
             completion(response)

@@ -10,6 +10,8 @@ struct MetadataDraft {
     private(set) var image: MetadataImage
     private(set) var records: [MetadataRecord] = []
     private let defaults: TopicDefaults
+    /// The brokers that their peers cannot connect to. Elections avoid these brokers.
+    var unreachableBrokers: Set<BrokerID> = []
 
     init(from image: MetadataImage, defaults: TopicDefaults) {
         self.image = image
@@ -86,6 +88,7 @@ struct MetadataDraft {
         change.unverified = acceptable.filter {
             partition.reliesOnStoredLog(of: $0) && image.broker($0)?.hasUnverifiedLogs == true
         }
+        change.unreachable = unreachableBrokers
         if allowsUncleanElection(in: topic) { change.election = .unclean }
         return change
     }
