@@ -190,6 +190,12 @@ let io: [Target] = [
         "HTTPServer", in: "IO",
         uses: ["CMicroHTTP", "Bytes", "Model", "Ports", "Platform", "Networking", "HTTPRouting"],
         optimize: .buildTime),
+    module(
+        "ChildSupervision", in: "IO",
+        uses: [
+            "Bytes", "Model", "Ports", "TextFormats", "ClusterHistory", "Telemetry", "Platform",
+            "Networking", "HTTPRouting", "HTTPServer",
+        ]),
     module("SQLClient", in: "IO", uses: ["CSQL", "Model", "Platform"]),
     module(
         "IdentityProviders", in: "IO",
@@ -279,7 +285,7 @@ let schemas: [Target] = [
     module(
         "RegistryCore", in: "Schemas",
         uses: [
-            "Bytes", "Cryptography", "HTTPRouting", "Model", "Ports", "SchemaFormats",
+            "Bytes", "Cryptography", "HTTPRouting", "Model", "SchemaFormats",
             "SchemaModel", "TextFormats",
         ]),
     module(
@@ -547,7 +553,7 @@ let tools: [Target] = [
             "Bytes", "Model", "Ports", "TextFormats", "Wire", "WireMessages", "Configuration",
             "Metadata", "LogStorage", "Platform", "Networking", "Client", "ClientAdmin",
             "ClientSetup", "Diagnostics", "ToolIO", "ToolKit", "StorageTools", "RegistryServer",
-            "Telemetry", "Balancing",
+            "Telemetry", "Balancing", "HTTPClient",
         ], optimize: .buildTime),
     module(
         "ConnectTools", in: "Tools",
@@ -674,6 +680,12 @@ let unitTests: [Target] = [
     tests(
         "HTTPServerTests", in: "IO",
         uses: ["Bytes", "Ports", "HTTPRouting", "HTTPServer"]),
+    tests(
+        "ChildSupervisionTests", in: "IO",
+        uses: [
+            "Bytes", "Model", "Ports", "TextFormats", "ClusterHistory", "HTTPRouting",
+            "ChildSupervision",
+        ]),
     tests("SQLClientTests", in: "IO", uses: ["Platform", "SQLClient"]),
     tests(
         "IdentityProvidersTests", in: "IO", uses: ["Bytes", "Model", "Ports", "IdentityProviders"]),
@@ -724,7 +736,7 @@ let unitTests: [Target] = [
         "ToolsTests", in: "Tools",
         uses: [
             "Bytes", "Model", "TextFormats", "Wire", "InternalRecords", "Records", "Cryptography",
-            "Configuration", "Telemetry", "Metadata", "Platform", "ClientCore", "Client",
+            "Ports", "Configuration", "Telemetry", "Metadata", "Platform", "ClientCore", "Client",
             "ClientAdmin", "ClientSetup", "Diagnostics", "ToolIO", "ToolKit", "AdminTools",
             "GroupTools",
             "ClientTools", "StorageTools", "NodeTools", "Tools", "TestSupport",
@@ -839,7 +851,7 @@ let executables: [Target] = [
             "Bytes", "Model", "Ports", "TextFormats", "Configuration", "Telemetry", "Platform",
             "Networking", "HTTPClient", "IdentityProviders", "ClientSetup", "ServerCore", "Broker",
             "ToolKit", "StorageTools", "Tools", "RegistryServer", "ClusterHistory", "HTTPRouting",
-            "HTTPServer", "WebConsole",
+            "HTTPServer", "WebConsole", "ChildSupervision",
         ],
         path: "Sources/Executables/martlet", swiftSettings: settings(),
         // The static runtime exports every symbol by default, which adds 2 MiB to each process (decision 0131).

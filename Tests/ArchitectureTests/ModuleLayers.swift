@@ -90,6 +90,7 @@ enum ModuleLayers {
         "Security": ModuleSet(modules: ["Cryptography", "SASL"]),
         "Diagnostics": ModuleSet(modules: ["Coordination"]),
         "LogStorage": ModuleSet(modules: ["Records", "Compression", "ProducerState"]),
+        "ChildSupervision": ModuleSet(modules: ["ClusterHistory", "Telemetry"]),
         "ToolKit": ModuleSet(modules: ["ConnectAPI", "ConnectTime"]),
         "ConnectTools": ModuleSet(modules: ["ConnectCore"]),
         "martlet": ModuleSet(
@@ -97,7 +98,7 @@ enum ModuleLayers {
             modules: [
                 "RegistryServer",
                 "TextFormats", "Configuration", "Telemetry", "ClientSetup", "ServerCore", "Broker",
-                "ClusterHistory", "HTTPRouting", "HTTPServer", "WebConsole",
+                "ClusterHistory", "HTTPRouting", "HTTPServer", "WebConsole", "ChildSupervision",
             ]),
         "RegistrySimulation": ModuleSet(modules: ["RegistryCore", "RegistryService"]),
         "simulate": ModuleSet(layers: [.simulation]),
@@ -115,13 +116,13 @@ enum ModuleLayers {
                 "ConnectRuntime", "MartletConnect", "ConnectTime", "ConnectFiles", "ConnectHTTP",
                 "ConnectS3", "RegistryClient",
                 "SQLClient", "Networking", "HTTPClient", "HTTPServer", "IdentityProviders",
-                "ClientSetup", "MartletStreams",
+                "ClientSetup", "MartletStreams", "ChildSupervision",
             ]),
         "Networking": ModuleSet(
             layers: [.tools],
             modules: [
                 "RegistryServer", "HTTPClient", "HTTPServer", "ClientSetup", "ConnectRuntime",
-                "martlet",
+                "martlet", "ChildSupervision",
             ]),
         "HTTPClient": ModuleSet(
             layers: [.tools],
@@ -159,7 +160,8 @@ enum ModuleLayers {
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "Client", "ToolIO",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",
-            "IdentityProviders", "MartletClient", "ConnectAPI", "ConnectRuntime", "ConnectFiles",
+            "ChildSupervision", "IdentityProviders", "MartletClient", "ConnectAPI",
+            "ConnectRuntime", "ConnectFiles",
             "StreamsRuntime", "MartletStreams", "RegistryClient",
             "Diagnostics", "WebConsole",
         ]),

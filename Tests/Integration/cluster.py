@@ -52,6 +52,16 @@ def many_descriptors():
         resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
+def child_processes(pid):
+    """Returns the process IDs of a process's children, including zombies."""
+    children = []
+    for name in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError, IndexError), open(f"/proc/{name}/stat", errors="replace") as file:
+            if int(file.read().rpartition(")")[2].split()[1]) == pid:
+                children.append(int(name))
+    return children
+
+
 def crc32c(data):
     """The checksum of batches (CRC-32C)."""
     crc = 0xFFFFFFFF
@@ -124,6 +134,10 @@ class Node:
             if time.monotonic() > deadline:
                 raise NodeFailed(f"node {self.number} is not ready after {timeout} s\n{self.tail()}")
             time.sleep(0.01)
+
+    def child(self):
+        """Returns the ID of the child process that runs the console and the registry, or None if there is none."""
+        return next(iter(child_processes(self.process.pid)), None)
 
     def tail(self, lines=40):
         with open(self.log, errors="replace") as file:

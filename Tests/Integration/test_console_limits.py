@@ -1,4 +1,4 @@
-"""Attacks the web console's memory and connections. The console runs inside the broker, so both must stay bounded."""
+"""Attacks the web console's memory and connections. Both must stay bounded without a restart of the console."""
 
 import contextlib
 import json
@@ -42,6 +42,10 @@ class Limits(unittest.TestCase):
         cls.port = cls.cluster.http_port(1)
         cls.console = ConsoleClient(cls.port)
 
+    def tearDown(self):
+        # The node restarts a crashed console so quickly that a test's next request might not notice the crash.
+        self.assertNotIn("childProcessRestarting", self.cluster.nodes[1].tail(10_000))
+
     def fill(self, topic, values, partitions=1):
         self.console.create_topic(topic, partitions)
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "compression.type": "zstd", "linger.ms": 200,
@@ -60,15 +64,21 @@ class Limits(unittest.TestCase):
 
     @contextlib.contextmanager
     def bounded_memory(self, mebibytes=400):
-        """Fails if the node's resident memory grows by more than the limit at any time."""
-        process = f"/proc/{self.cluster.nodes[1].process.pid}"
+        """Fails if the peak resident memory of the node and its child process grows by more than the limit."""
+        node = self.cluster.nodes[1]
+        self.console.get("session")
+        processes = node.process.pid, node.child()
 
         def peak():
-            with open(f"{process}/status") as status:
-                return int(re.search(r"VmHWM:\s*(\d+)", status.read())[1]) // 1024
+            total = 0
+            for pid in processes:
+                with open(f"/proc/{pid}/status") as status:
+                    total += int(re.search(r"VmHWM:\s*(\d+)", status.read())[1])
+            return total // 1024
 
-        with open(f"{process}/clear_refs", "w") as reset:
-            reset.write("5")
+        for pid in processes:
+            with open(f"/proc/{pid}/clear_refs", "w") as reset:
+                reset.write("5")
         before = peak()
         yield
         self.assertLess(peak() - before, mebibytes)

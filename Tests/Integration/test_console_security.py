@@ -132,8 +132,10 @@ class WithoutAuthentication(unittest.TestCase):
                     return b""
 
         def descriptors():
-            return len(os.listdir(f"/proc/{node.process.pid}/fd"))
+            return sum(len(os.listdir(f"/proc/{pid}/fd")) for pid in (node.process.pid, child))
 
+        self.console.get("session")
+        child = node.child()
         thread = threading.Thread(target=produce)
         thread.start()
         self.addCleanup(is_done.set)
@@ -158,7 +160,8 @@ class WithoutAuthentication(unittest.TestCase):
                     pass  # The node has closed this connection for a newer one.
             eventually(node.is_ready, "a probe next to the stalled connections")
             self.assertIn("kafka_server", node.metrics())
-            self.assertLess(descriptors() - before, 2 * 128 + 20)
+            # The console, the probes and the connections that have sent nothing have a limit of 128 each.
+            self.assertLess(descriptors() - before, 3 * 128)
             run("topics", "--bootstrap-server", self.cluster.bootstrap, "--list")
             for connection in stalled:
                 connection.close()
@@ -175,15 +178,10 @@ class NodeSettings(unittest.TestCase):
         node, console = cluster.nodes[1], ConsoleClient(cluster.http_port(1))
         node.write_config(http_listener=f"0.0.0.0:{console.port}")
         cluster.start(120)
-
-        def has_loaded_the_library():
-            with open(f"/proc/{node.process.pid}/maps") as maps:
-                return "libmicrohttpd" in maps.read()
-
         node.metrics()
-        self.assertFalse(has_loaded_the_library())
+        self.assertIsNone(node.child())
         self.assertEqual(code(console.try_post("topics/create", name="t")), "read_only")
-        self.assertTrue(has_loaded_the_library())
+        self.assertIsNotNone(node.child())
         for settings, check in [
                 ({"console.allow.writes": "true"}, lambda: ConsoleClient(console.port).create_topic("t")),
                 ({"console.enable": "false"}, lambda: self.assertEqual(console.send("GET", "/")[0], 404))]:

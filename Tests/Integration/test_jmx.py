@@ -67,7 +67,7 @@ class Jmx(unittest.TestCase):
         for words, output in (
                 (["--object-name", f"{REPLICAS}Nothing"],
                  f"No matched attributes for the queried objects [{REPLICAS}Nothing]."),
-                (["--jmx-url", f"{self.url}/x"], f"{self.url}/x: the HTTP status is '404 Not Found'"),
+                (["--jmx-url", f"{self.url}/x"], f"{self.url}/x: the HTTP status is 404"),
                 (["--jmx-url", "service:jmx:rmi:///jndi/rmi://:9999/jmxrmi"], "does not support JMX")):
             with self.subTest(words):
                 done = run("jmx", "--one-time", *([] if "--jmx-url" in words else ["--jmx-url", self.url]), *words,

@@ -4,7 +4,7 @@ import os
 import tempfile
 import unittest
 
-from cluster import BINARY, Cluster, run
+from cluster import BINARY, Cluster, port_is_free, run
 from console_client import ConsoleClient
 from databases import eventually
 from standalone_worker import StandaloneWorker
@@ -21,10 +21,19 @@ class WithoutOptionalLibraries(unittest.TestCase):
             open(os.path.join(directory, name), "w").close()
         return ["env", f"LD_LIBRARY_PATH={directory}:{os.environ.get('LD_LIBRARY_PATH', '')}".rstrip(":")]
 
+    def test_the_probes_the_metrics_and_the_console_need_only_libmicrohttpd(self):
+        cluster = self.enterContext(Cluster(1))
+        cluster.nodes[1].prefix = self.hiding(name for name in OPTIONAL if name != "libmicrohttpd.so.12")
+        cluster.start(timeout=120)
+        self.assertIn("kafka_server", cluster.nodes[1].metrics())
+        self.assertEqual(ConsoleClient(cluster.http_port(1)).send("GET", "/api/cluster")[0], 200)
+
     def test_a_broker_serves_records_and_connect_names_the_missing_library(self):
         cluster, prefix = self.enterContext(Cluster(1)), self.hiding(OPTIONAL)
         cluster.nodes[1].prefix = prefix
-        cluster.start(timeout=120)
+        cluster.format()
+        cluster.nodes[1].start()
+        eventually(lambda: " started " in cluster.nodes[1].tail(), "the start of the node")
 
         def tool(*words, **options):
             return run(*prefix[1:], BINARY, *words, binary="env", **options)
@@ -33,9 +42,8 @@ class WithoutOptionalLibraries(unittest.TestCase):
         tool("console-producer", *topic, input="hello\n")
         self.assertEqual(tool("console-consumer", *topic, "--partition", "0", "--offset", "0",
                               "--max-messages", "1").stdout, "hello\n")
-        self.assertEqual(ConsoleClient(cluster.http_port(1)).send("GET", "/")[0], 503)
-        eventually(lambda: "Install libmicrohttpd12" in cluster.nodes[1].tail(), "the console's log line")
-        self.assertIn("kafka_server", cluster.nodes[1].metrics())
+        self.assertRegex(cluster.nodes[1].tail(1_000), "WARN metricsListenerDisabled .*Install libmicrohttpd12")
+        self.assertTrue(port_is_free(cluster.http_port(1)))
         self.assertIn("libcurl", tool("connect", "list", check=False).stderr)
 
         directory = self.enterContext(tempfile.TemporaryDirectory())

@@ -8,8 +8,8 @@ public import Telemetry
 
 /// The web console: its pages and its JSON API.
 ///
-/// A console either listens on a port of its own, or takes connections over from a node's HTTP listener. In the second
-/// case it starts no thread and loads no library until the first browser connects (decision 0121).
+/// A console either listens on a port of its own, or runs in a node's child process. In the second case it takes
+/// connections over from the node's HTTP listener (decision 0157).
 public final class ConsoleServer: Sendable {
     private static let securityHeaders = [
         HTTPHeaderField(
@@ -42,7 +42,7 @@ public final class ConsoleServer: Sendable {
 
     /// Starts the HTTP server unless it is running.
     ///
-    /// - Parameter port: The port to listen on, 0 for any free port, or nil to serve only the connections of `handOff`.
+    /// - Parameter port: The port to listen on, 0 for any free port, or nil to serve only adopted connections.
     @discardableResult
     public func start(port: UInt16? = nil) throws(HTTPServer.StartError) -> HTTPServer {
         try server.withLock { running throws(HTTPServer.StartError) in
@@ -51,6 +51,7 @@ public final class ConsoleServer: Sendable {
             (limits.connectionsMax, limits.headerBytesMax) = (128, 128 << 10)
             (limits.bodyBytesMax, limits.bufferedBytesMax) = (2 << 20, 16 << 20)
             (limits.unsentBytesMax, limits.handlerTimeout) = (64 << 20, .seconds(60))
+            if let memory = settings.memoryBytesMax { limits.fit(into: memory) }
             let started = try HTTPServer(
                 host: port == nil ? nil : settings.boundHost, port: port ?? 0, tls: settings.tls,
                 limits: limits,
@@ -63,32 +64,26 @@ public final class ConsoleServer: Sendable {
         }
     }
 
-    /// Takes a connection over if it starts with a request for the console. See `SocketOptions.handOff`.
-    public func handOff(_ prefix: [UInt8], _ descriptor: Int32) -> HandOffDecision {
-        if prefix.first == Self.tlsHandshake {
-            guard settings.tls != nil else { return .keep }
-        } else {
-            guard settings.tls == nil else { return .keep }
-            let target = prefix.drop { $0 != UInt8(ascii: " ") }.dropFirst()
-            guard Self.targets.contains(where: { target.starts(with: $0.utf8) }) else {
-                let isIncomplete = Self.targets.contains { $0.utf8.starts(with: target) }
-                return isIncomplete && !prefix.contains(UInt8(ascii: "\n")) ? .needMoreBytes : .keep
-            }
-        }
-        do {
-            return try start().adopt(descriptor) ? .handedOff : .keep
-        } catch {
-            log.write(.warn, "consoleUnavailable", peer: "", ["cause": error.description])
-            return .keep
-        }
+    /// Decides from the first bytes of a connection to a node's HTTP listener whether the connection is for the
+    /// console. If the result is `handedOff`, the caller must pass the connection on. See `SocketOptions.handOff`.
+    public static func handOffDecision(for prefix: [UInt8], usesTLS: Bool) -> HandOffDecision {
+        let isTLS = prefix.first == tlsHandshake
+        guard isTLS == usesTLS else { return .keep }
+        let target = prefix.drop { $0 != UInt8(ascii: " ") }.dropFirst()
+        if isTLS || targets.contains(where: { target.starts(with: $0.utf8) }) { return .handedOff }
+        let isIncomplete = targets.contains { $0.utf8.starts(with: target) }
+        return isIncomplete && !prefix.contains(UInt8(ascii: "\n")) ? .needMoreBytes : .keep
+    }
+
+    /// Returns true if the path of the request belongs to the console.
+    public static func serves(_ request: HTTPRequest) -> Bool {
+        request.segments.first.map { $0 == "api" || $0 == "assets" } ?? true
     }
 
     private func handle(
         _ request: HTTPRequest, _ respond: @escaping @Sendable (HTTPResponse) -> Void
     ) {
-        if let otherPaths, let first = request.segments.first, first != "api", first != "assets" {
-            return otherPaths(request, respond)
-        }
+        if let otherPaths, !Self.serves(request) { return otherPaths(request, respond) }
         Task {
             var response: HTTPResponse
             do { response = try await self.response(to: request) } catch {

@@ -1,14 +1,16 @@
 internal import Broker
 internal import Bytes
+internal import ChildSupervision
 internal import ClientSetup
 internal import Configuration
 internal import HTTPClient
+internal import HTTPRouting
+internal import HTTPServer
 internal import IdentityProviders
 internal import Model
 internal import Networking
 internal import Platform
 internal import Ports
-internal import RegistryServer
 internal import ServerCore
 internal import StorageTools
 internal import Synchronization
@@ -39,7 +41,8 @@ enum ServerStart {
         let metrics = Metrics()
         let writer: LogWriter
         do {
-            writer = try makeLogWriter(metrics)
+            let dropped = metrics.counter(MetricCatalog.droppedLogLines)
+            writer = try makeLogWriter(lineDropped: { dropped.add() })
         } catch {
             printError("cannot start: \(error)")
             return 1
@@ -48,7 +51,7 @@ enum ServerStart {
         defer { LogWriter.flush() }
         do {
             try HostProcess.raiseDescriptorLimit()
-            return try serve(configuration, writer, metrics)
+            return try serve(configuration, properties, writer, metrics)
         } catch let error as StartError {
             writer.write(error.description)
         } catch {
@@ -57,10 +60,11 @@ enum ServerStart {
         return 1
     }
 
-    private static func makeLogWriter(_ metrics: Metrics) throws(Errno) -> LogWriter {
-        let dropped = metrics.counter(MetricCatalog.droppedLogLines)
-        return try LogWriter(
-            lineDropped: { dropped.add() },
+    static func makeLogWriter(lineDropped: @escaping @Sendable () -> Void) throws(Errno)
+        -> LogWriter
+    {
+        try LogWriter(
+            lineDropped: lineDropped,
             gapLine: { count in
                 "\(SystemClock.wall().iso8601) WARN logLinesDropped count=\(count) "
                     + "cause=\"standard error was not read fast enough\""
@@ -93,7 +97,8 @@ enum ServerStart {
     }
 
     private static func serve(
-        _ configuration: NodeConfiguration, _ writer: LogWriter, _ metrics: Metrics
+        _ configuration: NodeConfiguration, _ properties: Properties, _ writer: LogWriter,
+        _ metrics: Metrics
     ) throws -> Int32 {
         let startTime = Double(SystemClock.wall().rawValue) / 1000
         let logging = Logging(
@@ -119,34 +124,49 @@ enum ServerStart {
         world.identityProvider = LinuxIdentityProvider(
             http: http, allowedURLs: JavaOptions.allowedOAuthURLs,
             warn: { securityLog.write(.warn, "credentialRenewalFailed", peer: "", ["cause": $0]) })
-        let registry = try BrokerRegistry(configuration, logging: logging, metrics: metrics)
-        world.schemaDirectory = registry
+        let child = try NodeChildProcess(
+            configuration, properties: properties, transport: transport, logging: logging,
+            metrics: metrics)
+        world.schemaDirectory = child.supervisor
         let end: @Sendable (Int32) -> Void = { code in
             Self.status.withLock { if $0 == nil { $0 = code } }
             metadataLoop.stop()
         }
-        let console = try NodeConsole(configuration, log: logging.log("console"))
         let server = try BrokerServer.start(
             configuration, world: world, logging: logging, metrics: metrics,
             processStats: { processStats(since: startTime) },
             resolveVariables: { (properties) throws(ConfigError) in
                 try ConfigVariableResolver.resolve(properties)
             },
-            serving: {},
+            startHTTPServer: startProbeServer, serving: {},
             failed: { cause in
                 writer.write(cause)
                 end(1)
             })
-        console?.attach(to: server)
+        try child.start(serving: server)
         try Signals.watch([.terminate, .interrupt, .hangUp]) { _ in
-            registry.stop { server.stop { end(0) } }
+            child.supervisor.prepareToStop { server.stop { end(0) } }
         }
-        registry.start()
         for loop in dataLoops + [metadataLoop] { try loop.start() }
         try controllerLoop?.start()
         try httpLoop?.start()
         metadataLoop.join()
+        child.supervisor.stop()
         return Self.status.withLock { $0 ?? 1 }
+    }
+
+    /// Starts the HTTP server for `/metrics`, `/ready` and `/live`. See `BrokerServer.HTTPServerStarter`.
+    private static func startProbeServer(_ handler: @escaping HTTPHandler) throws
+        -> @Sendable (Int32) -> Bool
+    {
+        var limits = HTTPLimits()
+        (limits.connectionsMax, limits.headerBytesMax, limits.bodyBytesMax) = (
+            128, 8 << 10, 8 << 10
+        )
+        // The next request on a connection could be for the console, which can only take over an unread connection.
+        limits.allowsKeepAlive = false
+        let server = try HTTPServer(host: nil, port: 0, limits: limits, handler: handler)
+        return { server.adopt($0) }
     }
 
     /// Throws if this build cannot serve the node's directories or its cluster. Nothing is written.

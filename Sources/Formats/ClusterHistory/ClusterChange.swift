@@ -9,7 +9,7 @@ public struct ClusterChange: Sendable {
     }
 
     /// A change of a broker's registration.
-    public enum BrokerEvent: Hashable, Sendable {
+    public enum BrokerEvent: Hashable, Sendable, CaseIterable {
         /// A new process registered with the broker's ID.
         case registered
         case unfenced

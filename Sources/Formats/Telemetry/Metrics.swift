@@ -28,6 +28,7 @@ public final class Metrics: Sendable {
     }
 
     private let series = Mutex<[SeriesKey: Series]>([:])
+    private let relayedSamples = Mutex<[MetricSample]>([])
 
     public init() {}
 
@@ -107,12 +108,18 @@ public final class Metrics: Sendable {
         }
     }
 
+    /// Replaces the samples that another process has reported. Every snapshot includes them.
+    public func setRelayedSamples(_ samples: [MetricSample]) {
+        relayedSamples.withLock { $0 = samples }
+    }
+
     /// Returns the current value of every series in unspecified order. `PrometheusEncoder` sorts them.
     public func snapshot(at now: Instant) -> [MetricSample] {
         let all = series.withLock { Array($0.values) }
-        return all.map { series in
+        let own = all.map { series in
             MetricSample(series.metric, series.labels, Self.value(of: series, at: now))
         }
+        return own + relayedSamples.withLock { $0 }
     }
 
     private static func value(of series: Series, at now: Instant) -> MetricSample.Value {

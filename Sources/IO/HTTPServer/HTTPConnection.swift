@@ -27,12 +27,15 @@ internal import Ports
     // SAFETY: The library's connection is valid until `closed` is called, and is not used afterwards.
     private let handle: OpaquePointer
     private let daemon: HTTPDaemon
+    private let countedDescriptor = CountedDescriptor()
     private var state = State.readingHead
     private var target = ""
     private var headers: [HTTPHeaderField] = []
     private var body: [UInt8] = []
     /// The bytes of the current request that count towards `bufferedBytesMax`.
     private var reservedBytes = 0
+    /// The body of the current response. The library sends it without a copy, until `completed` or `closed` is called.
+    private var responseBody = SharedBytes.empty
     /// The size of the response body that the library is sending.
     private(set) var unsentBytes = 0
     /// The time since which the connection has waited for its client to send a request or to read a response. It is nil
@@ -55,7 +58,10 @@ internal import Ports
     private var peer: String {
         var text = [UInt8](repeating: 0, count: 64)
         unsafe chttpd_peer(handle, &text, 64)
-        return String(decoding: text.prefix { $0 != 0 }, as: UTF8.self)
+        let address = String(decoding: text.prefix { $0 != 0 }, as: UTF8.self)
+        // A node's listeners are dual-stack, and report an IPv4 client with an IPv4-mapped address.
+        let isMapped = address.hasPrefix("::ffff:") && address.contains(".")
+        return isMapped ? String(address.dropFirst("::ffff:".count)) : address
     }
 
     // MARK: Requests
@@ -153,6 +159,8 @@ internal import Ports
         let created: OpaquePointer?
         switch response.body {
         case .bytes(let bytes):
+            // SAFETY: The storage of `SharedBytes` never moves, and `responseBody` retains it for the library.
+            responseBody = bytes
             unsafe created = bytes.withUnsafeBytes {
                 unsafe chttpd_make_response($0.baseAddress, $0.count)
             }
@@ -160,7 +168,8 @@ internal import Ports
         }
         guard let created = unsafe created else { return false }
         defer { unsafe chttpd_release(created) }
-        for field in response.headers
+        let closing = daemon.limits.allowsKeepAlive ? [] : [HTTPHeaderField("Connection", "close")]
+        for field in response.headers + closing
         where unsafe chttpd_add_header(created, field.name, field.value) == 0 {
             return queue(rejection(500, "The response has an invalid header."))
         }
@@ -228,7 +237,7 @@ internal import Ports
     private func endRequest() {
         if case .streaming(let writer) = state { writer.fail() }
         releaseBody()
-        (headers, unsentBytes) = ([], 0)
+        (headers, responseBody, unsentBytes) = ([], .empty, 0)
         requestCount += 1
     }
 

@@ -6,25 +6,7 @@ internal import Ports
 
 /// An HTTP server that passes each complete request to a handler. The handler runs on the server's own thread.
 public final class HTTPServer: Sendable {
-    /// The limits that protect a server from its clients. `HTTPServer.md` lists the effect of each.
-    public struct Limits: Hashable, Sendable {
-        public var connectionsMax = 1_024
-        /// The approximate maximum size in bytes of the request line and the headers.
-        public var headerBytesMax = 32 << 10
-        public var bodyBytesMax = 4 << 20
-        /// The maximum total size in bytes of the bodies of all current requests. A body that is smaller than one
-        /// connection's share of this limit is always accepted.
-        public var bufferedBytesMax = 64 << 20
-        /// The maximum total size in bytes of the responses that clients have not yet read, unless there is only one.
-        public var unsentBytesMax = 256 << 20
-        /// The maximum number of unsent bytes of one streamed response.
-        public var streamBytesMax = 4 << 20
-        /// The time that a client has to send a whole request, and to read a whole response that is not streamed.
-        public var clientTimeout = Duration.seconds(30)
-        public var handlerTimeout = Duration.seconds(120)
-
-        public init() {}
-    }
+    public typealias Limits = HTTPLimits
 
     /// A failure to start a server.
     public struct StartError: Error, Hashable, Sendable, CustomStringConvertible {
@@ -68,7 +50,8 @@ public final class HTTPServer: Sendable {
     public func adopt(_ descriptor: Int32) -> Bool {
         let duplicate = chttpd_duplicate(descriptor)
         guard duplicate >= 0 else { return false }
-        daemon.post { $0.adopt(duplicate) }
+        let counted = CountedDescriptor()
+        daemon.post { daemon in withExtendedLifetime(counted) { daemon.adopt(duplicate) } }
         return true
     }
 

@@ -1,7 +1,7 @@
 internal import CPlatform
 internal import Glibc
 public import Model
-internal import Platform
+public import Platform
 public import Ports
 internal import Synchronization
 
@@ -78,6 +78,18 @@ public final class LinuxTransport: Transport {
             }
             if network.loop.isCurrent { adopt() } else { network.loop.post(adopt) }
         }
+    }
+
+    /// Starts a connection on a connected, non-blocking socket, such as one end of a Unix socket pair.
+    /// `accept` runs on `loop`, as it does for `listen`. Any thread may call this method.
+    public func adopt(
+        _ socket: consuming OwnedDescriptor, options: SocketOptions, on loop: any EventLoop,
+        accept: @escaping @Sendable (any Connection) -> (any ConnectionHandler)?
+    ) {
+        let peer = SocketAddress.remote(of: socket.raw) ?? SocketAddress()
+        let accepted = AcceptedSocket(socket, from: peer)
+        let (network, services) = (services.network(of: loop), services)
+        loop.post { LinuxTransport.adopt(accepted, network, services, options, accept) }
     }
 
     /// Starts an accepted connection on its assigned loop.

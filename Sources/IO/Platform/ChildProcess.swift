@@ -7,6 +7,8 @@ public struct ChildProcess: Hashable, Sendable {
     /// The process ID.
     public let id: Int32
 
+    init(id: Int32) { self.id = id }
+
     /// Spawns the executable at `path`. The first element of `arguments` is `argv[0]`.
     public init(path: String, arguments: [String]) throws(Errno) {
         // SAFETY: the string copies outlive the system call, and the array is null-terminated.

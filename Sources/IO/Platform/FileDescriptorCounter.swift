@@ -32,10 +32,19 @@ public enum FileDescriptorCounter {
 
     static func recordOpened() { inUse.add(1, ordering: .relaxed) }
 
+    fileprivate static func recordClosed() { inUse.subtract(1, ordering: .relaxed) }
+
     /// Closes a descriptor that was counted by `recordOpened` and returns the result of `close(2)`.
     @discardableResult
     static func close(_ raw: Int32) -> Int32 {
         inUse.subtract(1, ordering: .relaxed)
         return Glibc.close(raw)
     }
+}
+
+/// A token that counts a descriptor that a C library owns in `FileDescriptorCounter`, for as long as the token exists.
+public final class CountedDescriptor: Sendable {
+    public init() { FileDescriptorCounter.recordOpened() }
+
+    deinit { FileDescriptorCounter.recordClosed() }
 }

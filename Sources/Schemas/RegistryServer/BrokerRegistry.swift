@@ -1,50 +1,49 @@
 internal import Client
-public import ClientSetup
+internal import ClientSetup
 public import Configuration
 public import Model
-public import Ports
+internal import Ports
 internal import RegistryCore
 internal import RegistryService
 internal import Synchronization
 public import Telemetry
 internal import TextFormats
 
-/// The schema registry inside a broker. It serves the REST API if `schema.registry.listeners` is set, and it is the
-/// broker's `SchemaDirectory` in any case. Without listeners, it starts nothing until a topic validates a schema ID.
-public final class BrokerRegistry: SchemaDirectory {
+/// The schema registry in a node's child process. It serves the REST API on the connections that the node accepts, and
+/// it reads the schemas topic for the broker's schema ID validation. It starts nothing until its first use.
+public final class BrokerRegistry: Sendable {
     /// The time for which a Produce request with an unknown schema ID waits for the schemas topic.
     private static let refreshTimeout = Duration.seconds(5)
 
     private let node: NodeConfiguration
-    private let logging: Logging
+    private let ports: [UInt16]
+    private let memoryBytesMax: Int
+    private let log: Log
     private let metrics: Metrics
     private let store = SharedStore()
     private let instance = Mutex<RegistryInstance?>(nil)
     private let isStopped = Atomic(false)
 
-    /// Throws if the broker serves the registry and its settings are invalid.
-    public init(_ node: NodeConfiguration, logging: Logging, metrics: Metrics)
-        throws(ClientSetupError)
-    {
-        (self.node, self.logging, self.metrics) = (node, logging, metrics)
-        if node.servesSchemaRegistry { _ = try configuration(isServing: true) }
+    /// - Parameters:
+    ///   - ports: The ports that the node has bound for its `RegistryListeners`. Without ports, there is no REST API.
+    ///   - memoryBytesMax: The memory limit of the process.
+    public init(
+        _ node: NodeConfiguration, ports: [UInt16], memoryBytesMax: Int, log: Log, metrics: Metrics
+    ) {
+        (self.node, self.ports, self.memoryBytesMax) = (node, ports, memoryBytesMax)
+        (self.log, self.metrics) = (log, metrics)
     }
 
-    /// Binds the listeners, if there are any. A failure is logged and does not stop the broker.
-    public func start() {
-        guard node.servesSchemaRegistry else { return }
-        let log = logging.log("schemaRegistry")
+    /// Serves an unread connection of the listener with this index. The caller still owns `descriptor`.
+    public func adopt(_ descriptor: Int32, listener: Int) {
+        let cause: String
         do {
-            let urls = try running(isServing: true).urls
-            log.info("schemaRegistryListening", ["urls": urls.joined(separator: ",")])
+            guard try !running().adopt(descriptor, listener: listener) else { return }
+            cause = "The process has no file descriptor left."
         } catch {
-            log.error(
-                "schemaRegistryUnavailable",
-                [
-                    "cause": error,
-                    "remedy": "Correct schema.registry.listeners, and restart the broker.",
-                ])
+            cause = error.description
         }
+        log.write(.warn, "schemaRegistryUnavailable", peer: "", ["cause": cause])
     }
 
     /// Stops the registry. Later calls have no effect, except that they call `then`.
@@ -55,17 +54,18 @@ public final class BrokerRegistry: SchemaDirectory {
         instance.stop(then: then)
     }
 
-    public func contains(id: Int32, under subjects: SubjectPattern) -> Bool {
-        store.contains(id: id, under: subjects)
+    /// A number that changes whenever the loaded schemas change.
+    public var revision: Int { store.read { $0.revision } }
+
+    /// See `SchemaStore.forEachRegistration`.
+    public func forEachRegistration(_ visit: (_ id: Int32, _ guid: UUID?, Identifier) -> Void) {
+        store.snapshot.forEachRegistration(visit)
     }
 
-    public func contains(guid: UUID, under subjects: SubjectPattern) -> Bool {
-        store.contains(guid: guid, under: subjects)
-    }
-
+    /// Loads all schemas that were registered before this call. `completion` receives nil, or the cause of a failure.
     public func refresh(completion: @escaping @Sendable (String?) -> Void) {
         do {
-            try running(isServing: false).service.post {
+            try running().service.post {
                 $0.whenReady {
                     $0.refresh(within: Self.refreshTimeout) { completion($0?.description) }
                 }
@@ -75,19 +75,33 @@ public final class BrokerRegistry: SchemaDirectory {
         }
     }
 
-    private func running(isServing: Bool) throws(ClientSetupError) -> RegistryInstance {
-        try instance.withLock { instance throws(ClientSetupError) in
+    /// Calls `completion` on the registry's event loop, or at once if the registry has not started.
+    public func whenResponsive(_ completion: @escaping @Sendable () -> Void) {
+        guard let instance = instance.withLock({ $0 }) else { return completion() }
+        instance.service.post { _ in completion() }
+    }
+
+    private func running() throws(ClientSetupError) -> RegistryInstance {
+        guard !isStopped.load(ordering: .relaxed) else {
+            throw ClientSetupError("The node is shutting down.")
+        }
+        return try instance.withLock { instance throws(ClientSetupError) in
             if let instance { return instance }
+            var configuration = try RegistryConfiguration(of: node, isServing: !ports.isEmpty)
+            configuration.runInChildProcess(ports: ports, memoryBytesMax: memoryBytesMax)
             let started = try RegistryInstance(
-                configuration(isServing: isServing), store: store,
-                log: logging.log("schemaRegistry"),
-                metrics: metrics, servesMetrics: false)
+                configuration, store: store, log: log, metrics: metrics, servesMetrics: false)
             instance = started
             return started
         }
     }
+}
 
-    private func configuration(isServing: Bool) throws(ClientSetupError) -> RegistryConfiguration {
+extension RegistryConfiguration {
+    /// Parses the `schema.registry.*` settings of a node.
+    ///
+    /// - Parameter isServing: False for an instance that only reads the schemas topic, and has no listeners.
+    init(of node: NodeConfiguration, isServing: Bool) throws(ClientSetupError) {
         let prefix = Settings.schemaRegistryPrefix
         var properties = Properties()
         for (name, value) in node.settings.fromFile.sorted(by: <) where name.hasPrefix(prefix) {
@@ -98,7 +112,7 @@ public final class BrokerRegistry: SchemaDirectory {
                 "", "NONE"
             )
         }
-        return try RegistryConfiguration(
+        try self.init(
             RegistryProperties(properties, prefix: prefix), defaults: BrokerDefaults(node))
     }
 }

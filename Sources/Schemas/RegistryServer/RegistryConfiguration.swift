@@ -13,7 +13,7 @@ public struct RegistryConfiguration: Sendable {
         let isEncrypted: Bool
         /// The host, without brackets. The empty string means all interfaces.
         let host: String
-        let port: UInt16
+        var port: UInt16
 
         var isWildcard: Bool { ["", "0.0.0.0", "::"].contains(host) }
 
@@ -24,7 +24,9 @@ public struct RegistryConfiguration: Sendable {
 
     /// The service's settings. The instance fills in its URL when it has bound its ports.
     var service: ServiceConfiguration
-    let listeners: [Listener]
+    private(set) var listeners: [Listener]
+    /// The memory limit of a node's child process, or nil for an instance that binds its own listeners.
+    private(set) var childMemoryBytesMax: Int?
     /// The index of the listener to which other instances forward requests.
     let advertisedListener: Int
     /// The host at which other instances reach this one, or nil for the canonical name of this machine.
@@ -55,7 +57,8 @@ public struct RegistryConfiguration: Sendable {
             )
         }
         warnings += securityWarnings
-        listeners = try Self.listeners(properties)
+        let listeners = try Self.listeners(properties)
+        self.listeners = listeners
         let scheme = try properties.choice("inter.instance.protocol", of: ["http", "https"])
         let isEncrypted = scheme.map { $0 == "https" } ?? listeners.contains(where: \.isEncrypted)
         guard
@@ -81,6 +84,13 @@ public struct RegistryConfiguration: Sendable {
         service.requiresReplicationFactor = defaults != nil
         let settings = properties.section("kafkastore.topic.config.")
         for name in settings.keys { service.topicSettings[name] = settings[name] }
+    }
+
+    /// Configures an instance whose node has bound the listeners to `ports`, and has already logged their warnings.
+    mutating func runInChildProcess(ports: [UInt16], memoryBytesMax: Int) {
+        for (index, port) in zip(listeners.indices, ports) { listeners[index].port = port }
+        childMemoryBytesMax = memoryBytesMax
+        if !ports.isEmpty { warnings = [] }
     }
 
     private static func listeners(_ properties: RegistryProperties) throws(ClientSetupError)

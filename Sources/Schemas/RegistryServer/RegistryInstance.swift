@@ -84,6 +84,11 @@ public final class RegistryInstance: Sendable {
         }
     }
 
+    /// Serves an unread connection that a node has accepted for a listener. See `HTTPServer.adopt`.
+    func adopt(_ descriptor: Int32, listener index: Int) -> Bool {
+        servers[index].adopt(descriptor)
+    }
+
     /// Closes the listeners and leaves the group. `then` runs within about a second, on the instance's thread.
     public func stop(then: @escaping @Sendable () -> Void) {
         for server in servers { server.stop() }
@@ -96,12 +101,14 @@ public final class RegistryInstance: Sendable {
         var limits = HTTPServer.Limits()
         // The registry rejects most oversized schemas itself, with Confluent's error code.
         (limits.bodyBytesMax, limits.bufferedBytesMax) = (40 << 20, 128 << 20)
+        if let memory = configuration.childMemoryBytesMax { limits.fit(into: memory) }
+        let bindsPorts = configuration.childMemoryBytesMax == nil
         var servers: [HTTPServer] = []
         for listener in configuration.listeners {
             do {
                 servers.append(
                     try HTTPServer(
-                        host: listener.host, port: listener.port,
+                        host: bindsPorts ? listener.host : nil, port: listener.port,
                         tls: listener.isEncrypted ? configuration.tls : nil,
                         limits: limits,
                         onRejected: {

@@ -1,5 +1,3 @@
-public import Model
-public import Ports
 public import RegistryCore
 internal import Synchronization
 
@@ -12,15 +10,6 @@ public final class SharedStore: Sendable {
     /// Runs a short query while it holds the lock.
     public func read<Result: Sendable>(_ query: (SchemaStore) -> Result) -> Result {
         state.withLock { query($0) }
-    }
-
-    /// See `SchemaStore.contains(id:under:)`. A broker calls this method for each batch that it validates.
-    public func contains(id: Int32, under subjects: SubjectPattern) -> Bool {
-        state.withLock { $0.contains(id: id, under: subjects) }
-    }
-
-    public func contains(guid: UUID, under subjects: SubjectPattern) -> Bool {
-        state.withLock { $0.contains(guid: guid, under: subjects) }
     }
 
     /// A copy of the current state, which is made in constant time.

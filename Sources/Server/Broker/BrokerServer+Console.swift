@@ -9,6 +9,11 @@ internal import ServerCore
 
 /// The node's data for the web console, which the executable connects to the node.
 extension BrokerServer {
+    /// A function that starts an HTTP server without a port for the probes and the metrics. It returns a function that
+    /// passes a duplicate of an unread connection to that server, and returns false if it cannot.
+    public typealias HTTPServerStarter =
+        (_ handler: @escaping HTTPHandler) throws -> @Sendable (_ descriptor: Int32) -> Bool
+
     /// Offers each new connection to `http.listener` to another server. See `SocketOptions.handOff`.
     ///
     /// - Returns: False if the node has no HTTP listener.

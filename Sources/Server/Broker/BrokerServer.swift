@@ -50,6 +50,7 @@ public final class BrokerServer: Sendable {
     /// - Parameters:
     ///   - processStats: Returns operating system statistics of the process for `/metrics`, or nil if unavailable.
     ///   - resolveVariables: Replaces the config provider variables in dynamic configs.
+    ///   - startHTTPServer: Starts the server behind `http.listener`. If it is nil, the node has no such listener.
     ///   - serving: Called once, on the metadata loop, when the node starts to serve.
     ///   - failed: Called with a message after a fatal error. The caller should print it and exit.
     public static func start(
@@ -57,6 +58,7 @@ public final class BrokerServer: Sendable {
         metrics: Metrics,
         processStats: @escaping @Sendable () -> ProcessStats? = { nil },
         resolveVariables: @escaping PropertyResolver = { $0 },
+        startHTTPServer: HTTPServerStarter? = nil,
         serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
     ) throws(StartError) -> BrokerServer {
@@ -72,11 +74,12 @@ public final class BrokerServer: Sendable {
             logging: logging, metrics: metrics, security: security, processStats: processStats,
             resolveVariables: resolveVariables)
         if let loadError = node.authConfig.loadError { throw StartError(loadError) }
-        return try BrokerServer(node, checked, serving: serving, failed: failed)
+        return try BrokerServer(node, checked, startHTTPServer, serving: serving, failed: failed)
     }
 
     private init(
-        _ node: Node, _ checked: ValidatedLogDirectories, serving: @escaping @Sendable () -> Void,
+        _ node: Node, _ checked: ValidatedLogDirectories, _ startHTTPServer: HTTPServerStarter?,
+        serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
     ) throws(StartError) {
         self.node = node
@@ -100,7 +103,8 @@ public final class BrokerServer: Sendable {
         let controlPlane: ControlPlane
         do throws(StartError) {
             try socketServer.start()
-            metricsListener = try Self.listenForMetrics(node, shards, brokerStorage)
+            metricsListener = try Self.listenForMetrics(
+                node, shards, brokerStorage, startHTTPServer)
             storage = try NodeStorage.open(
                 checked, world: node.world, log: node.logging.log("storage"))
             controlPlane = try Self.makeControlPlane(
@@ -263,20 +267,23 @@ public final class BrokerServer: Sendable {
         return driver
     }
 
-    /// Starts the metrics listener. If the default address is in use, the node logs a warning and runs without it.
+    /// Starts the metrics listener. If the default address is in use or the HTTP library is missing, the node logs a
+    /// warning and runs without the listener.
     private static func listenForMetrics(
-        _ node: Node, _ shards: [LoopBound<Shard>], _ storage: BrokerStorage
+        _ node: Node, _ shards: [LoopBound<Shard>], _ storage: BrokerStorage,
+        _ startHTTPServer: HTTPServerStarter?
     ) throws(StartError) -> MetricsServer? {
-        guard let address = node.configuration.httpListener else { return nil }
+        guard let address = node.configuration.httpListener, let startHTTPServer else { return nil }
         let loop = node.world.httpLoop ?? node.world.dataLoops[0]
         let collector = MetricsCollector(node: node, shards: shards, storage: storage, on: loop)
-        do throws(NetworkError) {
+        do {
             return try MetricsServer(
-                host: address.host, port: address.port,
+                address,
                 on: loop,
                 transport: node.world.transport,
-                source: .of(node, storage, LoopBound(collector, on: loop)))
-        } catch {
+                source: .of(node, storage, LoopBound(collector, on: loop)),
+                startHTTPServer: startHTTPServer)
+        } catch let error as NetworkError {
             let isDefault = node.configuration.settings.fromFile["http.listener"] == nil
             guard isDefault, error.kind == .addressInUse else {
                 throw StartError(SocketServer.message(for: error))
@@ -287,6 +294,14 @@ public final class BrokerServer: Sendable {
                     "address": "\(error.address)",
                     "cause":
                         "The address is in use by another process. Change http.listener.",
+                ])
+            return nil
+        } catch {
+            node.log.warn(
+                "metricsListenerDisabled",
+                [
+                    "address": "\(address)",
+                    "cause": "The node runs without probes, metrics and the console. \(error)",
                 ])
             return nil
         }

@@ -245,7 +245,7 @@ void chttpd_disconnect(chttpd_connection *connection) {
 #define RESPONSE(response) ((struct MHD_Response *)(response))
 
 chttpd_response *chttpd_make_response(const void *bytes, size_t size) {
-    return (chttpd_response *)dl_MHD_create_response_from_buffer(size, (void *)bytes, MHD_RESPMEM_MUST_COPY);
+    return (chttpd_response *)dl_MHD_create_response_from_buffer(size, (void *)bytes, MHD_RESPMEM_PERSISTENT);
 }
 
 struct stream {

@@ -48,6 +48,15 @@ struct HTTPServerTests {
         #expect(text.contains(#"["a/b"] hi"#) && text.hasSuffix(#"["c"] ho"#))
     }
 
+    @Test func `a server without keep-alive closes the connection after the first response`() throws
+    {
+        let server = try serve { $0.allowsKeepAlive = false }
+        defer { server.stop() }
+        let client = RawClient(port: server.port)
+        client.send("GET /a HTTP/1.1\r\nHost: h\r\n\r\nGET /b HTTP/1.1\r\nHost: h\r\n\r\n")
+        #expect(client.readToEnd().hasSuffix(#"["a"] "#))
+    }
+
     @Test func `malformed and oversized requests are rejected`() throws {
         let server = try serve { ($0.bodyBytesMax, $0.bufferedBytesMax) = (8, 4) }
         defer { server.stop() }

@@ -1,5 +1,6 @@
 import Bytes
 import Model
+import Ports
 import TestSupport
 import Testing
 
@@ -237,24 +238,19 @@ struct MBeanReportTests {
         }
     }
 
-    @Test func `the metrics reader returns the HTTP body and rejects bad responses`() throws {
-        func body(_ text: String) throws(MetricsReader.Failure) -> String {
-            try MetricsReader.body(of: Array(text.utf8))
+    @Test func `the metrics reader returns the HTTP body and retries only transport failures`()
+        throws
+    {
+        let page = HTTPClientResponse(status: 200, body: SharedBytes(utf8: "abc"))
+        #expect(try MetricsReader.page(of: .success(page)) == "abc")
+        #expect(throws: MetricsReader.Failure.invalidResponse("the HTTP status is 404")) {
+            try MetricsReader.page(of: .success(HTTPClientResponse(status: 404)))
         }
-        #expect(try body("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nabc") == "abc")
-        #expect(try body("HTTP/1.0 200 OK\r\n\r\n") == "")
-        for (text, reason) in [
-            ("", "the response is truncated"), ("HTTP/1.1 200 OK\r\n", "the response is truncated"),
-            ("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nabc", "the response is truncated"),
-            ("HTTP/1.1 404 Not Found\r\n\r\n", "the HTTP status is '404 Not Found'"),
-            ("hello\r\n\r\n", "the response is not HTTP"),
-        ] {
-            do {
-                _ = try body(text)
-                Issue.record("\(text) was accepted")
-            } catch {
-                #expect(error.reason == reason)
-            }
+        #expect(throws: MetricsReader.Failure.unreachable("truncated")) {
+            try MetricsReader.page(of: .failure(HTTPClientError(.failed, "truncated")))
+        }
+        #expect(throws: MetricsReader.Failure.invalidResponse("too large")) {
+            try MetricsReader.page(of: .failure(HTTPClientError(.responseTooLarge, "too large")))
         }
     }
 }

@@ -35,6 +35,8 @@ public struct ConsoleSettings: Sendable {
     /// The time without a request after which a session ends.
     public var sessionTimeout = Duration.minutes(30)
     public var sessionsMax = 64
+    /// The memory limit of the process in bytes, which lowers the limits of the HTTP server, or nil if there is none.
+    public var memoryBytesMax: Int?
     /// A folder whose files take precedence over the embedded assets. It is read on every request.
     public var assetDirectory: String?
     /// The version of Martlet, which the pages show.

@@ -32,6 +32,11 @@ extension Settings {
                 "console.schema.registry.url", "",
                 "Martlet only. URL of the schema registry for the console. The default is the "
                     + "node's own registry if it runs one."),
+            .long(
+                "child.process.memory.max.bytes", 0, valid: .within(0...(1 << 40)),
+                "Martlet only. Memory limit of the child process that serves the console and the "
+                    + "schema registry. 0 means a quarter of the container's memory limit, or 1 GiB "
+                    + "if there is no such limit."),
         ] + consoleTLS
     }
 

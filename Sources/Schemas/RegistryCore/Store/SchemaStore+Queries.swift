@@ -1,22 +1,17 @@
 public import Model
-public import Ports
 
 extension SchemaStore {
     /// The version number that selects the latest version.
     static let latest: Int32 = -1
 
-    /// Returns true if any context has this ID under a matching subject. Soft-deleted versions count.
-    public func contains(id: Int32, under pattern: SubjectPattern) -> Bool {
-        registrations[id]?.contains { $0.hasSubject(matching: pattern) } == true
-    }
-
-    /// Returns true if any context has this GUID under a matching subject. Soft-deleted versions count.
-    public func contains(guid: UUID, under pattern: SubjectPattern) -> Bool {
-        idsByGUID[guid]?.contains { id in
-            registrations[id]?.contains {
-                $0.schema.guid == guid && $0.hasSubject(matching: pattern)
-            } == true
-        } == true
+    /// Calls `visit` for each subject of each schema, in no particular order. It passes the subject's name without the
+    /// context. Soft-deleted versions count.
+    public func forEachRegistration(_ visit: (_ id: Int32, _ guid: UUID?, Identifier) -> Void) {
+        for (id, uses) in registrations.entries {
+            for use in uses {
+                for subject in use.versions.keys { visit(id, use.schema.guid, subject) }
+            }
+        }
     }
 
     func registration(of id: Int32, in context: Identifier) -> Registration? {
@@ -99,15 +94,5 @@ extension SchemaStore {
     /// Returns `scope` and the scopes that enclose it, from the narrowest to the widest.
     private static func scopes(around scope: Subject) -> [Subject] {
         [scope, scope.contextScope, Subject(context: Subject.globalContext, name: "")]
-    }
-}
-
-extension SchemaStore.Registration {
-    fileprivate func hasSubject(matching pattern: SubjectPattern) -> Bool {
-        switch pattern {
-        case .any: true
-        case .exact(let name): versions.index(forKey: name) != nil
-        case .prefix(let prefix): versions.keys.contains { $0.hasPrefix(prefix) }
-        }
     }
 }

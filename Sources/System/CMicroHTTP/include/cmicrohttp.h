@@ -73,7 +73,8 @@ void chttpd_resume(chttpd_connection *connection);
 /// Shuts the socket down, so that the library closes the connection.
 void chttpd_disconnect(chttpd_connection *connection);
 
-/// Creates a response with a copy of `bytes`. Returns null if allocation fails.
+/// Creates a response whose body is `bytes`, which must stay valid until the `completed` or `closed` callback. Returns
+/// null if allocation fails.
 chttpd_response *chttpd_make_response(const void *bytes, size_t size);
 /// Creates a response whose body comes from the `read` callback. Returns null if allocation fails.
 chttpd_response *chttpd_make_streamed_response(chttpd_server *server, chttpd_connection *connection);

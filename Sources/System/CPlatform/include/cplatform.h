@@ -171,3 +171,29 @@ int martlet_wait_for_child(int child);
 int martlet_kill(int process, int signal);
 /// The path of the running program.
 int64_t martlet_executable_path(char *buffer, size_t count);
+
+// A supervised child process, and the Unix sockets that connect it to its parent.
+/// The descriptor numbers at which the child process finds the two sockets of `martlet_spawn_self`.
+enum { MARTLET_FIRST_INHERITED = 3, MARTLET_SECOND_INHERITED = 4 };
+
+/// Creates a connected pair of non-blocking Unix sockets, which preserve message boundaries if `has_messages` is set.
+int martlet_socket_pair(int has_messages, int *first, int *second);
+/// Returns a new descriptor for the same socket.
+int martlet_duplicate(int descriptor);
+/// Sends a duplicate of `descriptor` and one byte over a Unix socket, without blocking.
+int martlet_send_descriptor(int socket, int descriptor, uint8_t tag);
+/// Returns a descriptor that `martlet_send_descriptor` has sent, without blocking. Fails with EPIPE if the sender has
+/// closed its socket, and with EMFILE if the kernel had to discard the descriptor.
+int martlet_receive_descriptor(int socket, uint8_t *tag);
+
+/// Starts the running executable again, even if its file was replaced or deleted. The child process inherits the
+/// standard streams and the two sockets, and no other descriptor. Returns the process ID.
+int martlet_spawn_self(char *const *arguments, char *const *environment, int first, int second);
+/// Returns 1 and stores the exit code (or 128 plus the signal number) if the child process has exited, and otherwise 0.
+int martlet_poll_child(int child, int *code);
+/// The resident memory of a process that no file backs, in bytes.
+int64_t martlet_anonymous_bytes(int process);
+/// Makes the kernel kill the calling process when the thread that started it exits.
+int martlet_end_with_parent(void);
+/// Makes the calling process the first choice of the kernel's OOM killer.
+int martlet_volunteer_for_oom_kill(void);

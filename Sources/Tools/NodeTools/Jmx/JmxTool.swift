@@ -38,7 +38,7 @@ package enum JmxTool: Tool {
         }
         let address = try MetricsAddress(arguments.value("jmx-url") ?? MetricsAddress.standard)
         let report = try MBeanReport(arguments)
-        let reader = MetricsReader(address: address, runtime: try host.runtime())
+        let reader = MetricsReader(address: address)
         try await report.run(reader, host.output)
         return ExitCode.success
     }
@@ -99,7 +99,7 @@ struct MBeanReport {
         var beans = MBeanSnapshot(page, &history)
         if waitsForMBeans { (page, beans) = try await waitForMBeans(reader, page, beans, &history) }
         if wantsRates(beans) {
-            await reader.pause(for: Self.initialRateInterval)
+            await pause(for: Self.initialRateInterval)
             page = try await next(reader)
             beans = MBeanSnapshot(page, &history)
         }
@@ -121,7 +121,7 @@ struct MBeanReport {
             output.flush()
             guard let interval else { return }
             let due = page.instant + interval
-            await reader.pause(for: max(.zero, due - SystemClock.monotonic()))
+            await pause(for: max(.zero, due - SystemClock.monotonic()))
             page = try await next(reader)
             beans = MBeanSnapshot(page, &history)
         }
@@ -143,7 +143,7 @@ struct MBeanReport {
                         "Could not connect to JMX url \(reader.address) after "
                             + "\(Self.timeout.inMilliseconds) ms: \(reason)")
                 }
-                await reader.pause(for: Self.retryBackoff)
+                await pause(for: Self.retryBackoff)
             }
         }
     }
@@ -171,7 +171,7 @@ struct MBeanReport {
                         + "\(Self.timeout.inMilliseconds) ms. Missing "
                         + missing.map(\.description).joined(separator: ","))
             }
-            await reader.pause(for: Self.retryBackoff)
+            await pause(for: Self.retryBackoff)
             page = try await next(reader)
             beans = MBeanSnapshot(page, &history)
         }

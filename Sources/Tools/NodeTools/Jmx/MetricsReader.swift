@@ -1,6 +1,8 @@
 internal import Bytes
 internal import Client
+internal import HTTPClient
 internal import Model
+internal import Platform
 internal import Ports
 internal import ToolKit
 
@@ -44,7 +46,7 @@ struct MetricsScrape: Sendable {
     let wallTime: Timestamp
 }
 
-/// A minimal HTTP/1.0 client that scrapes a node's metrics.
+/// A client that scrapes a node's metrics.
 struct MetricsReader: Sendable {
     /// The reason why a scrape failed.
     enum Failure: Error, Hashable {
@@ -62,120 +64,41 @@ struct MetricsReader: Sendable {
 
     /// The maximum response size in bytes, which is enough for hundreds of thousands of partitions.
     static let maxResponseBytes = 64 << 20
-    /// The maximum size of the response headers in bytes.
-    private static let maxHeaderBytes = 64 << 10
 
     let address: MetricsAddress
-    let runtime: ClientRuntime
+    private let http = CurlHTTPClient(concurrencyMax: 1)
+
+    init(address: MetricsAddress) { self.address = address }
 
     /// Scrapes the node's metrics endpoint once.
     ///
     /// - Parameter limit: The timeout for the whole scrape, including the connection setup.
     func read(within limit: Duration) async throws(Failure) -> MetricsScrape {
-        let result: Result<MetricsScrape, Failure> = await withCheckedContinuation { continuation in
-            runtime.loop.post {
-                MetricsRequestHandler(address) { continuation.resume(returning: $0) }
-                    .begin(runtime, limit)
+        var request = HTTPClientRequest(url: address.description)
+        (request.connectTimeout, request.timeout) = (limit, limit)
+        request.responseBytesMax = Self.maxResponseBytes
+        let result = await withCheckedContinuation { continuation in
+            http.send(request) { continuation.resume(returning: $0) }
+        }
+        let (instant, wallTime) = (SystemClock.monotonic(), SystemClock.wall())
+        return MetricsScrape(
+            lines: MetricLine.all(in: try Self.page(of: result)), instant: instant,
+            wallTime: wallTime)
+    }
+
+    /// Returns the body of a successful response.
+    static func page(of result: Result<HTTPClientResponse, HTTPClientError>) throws(Failure)
+        -> String
+    {
+        switch result {
+        case .failure(let error):
+            throw error.isRetriable
+                ? .unreachable(error.description) : .invalidResponse(error.description)
+        case .success(let response):
+            guard response.status == 200 else {
+                throw .invalidResponse("the HTTP status is \(response.status)")
             }
-        }
-        return try result.get()
-    }
-
-    func pause(for length: Duration) async {
-        await withCheckedContinuation { continuation in
-            runtime.loop.post {
-                runtime.loop.scheduleTimer(at: runtime.loop.now + length) { continuation.resume() }
-            }
-        }
-    }
-
-    /// Validates the status line and the content length of a complete HTTP response, and returns its body.
-    static func body(of response: [UInt8]) throws(Failure) -> String {
-        var end = 0
-        while !response[end...].starts(with: [13, 10, 13, 10]) {
-            end += 1
-            guard end < response.count else { throw .unreachable("the response is truncated") }
-            guard end < maxHeaderBytes else { throw .invalidResponse("the response is not HTTP") }
-        }
-        let head = String(decoding: response[..<end], as: UTF8.self).split(separator: "\r\n")
-        let words = head.first?.split(separator: " ", maxSplits: 1) ?? []
-        guard words.count == 2, words[0].hasPrefix("HTTP/") else {
-            throw .invalidResponse("the response is not HTTP")
-        }
-        guard words[1].hasPrefix("200") else {
-            throw .invalidResponse("the HTTP status is '\(words[1])'")
-        }
-        let body = response[(end + 4)...]
-        let length = head.first { $0.lowercased().hasPrefix("content-length:") }?
-            .split(separator: ":").last.flatMap { Int($0.filter { $0 != " " }) }
-        if let length, body.count < length { throw .unreachable("the response is truncated") }
-        return String(decoding: body, as: UTF8.self)
-    }
-}
-
-/// The connection handler for one HTTP metrics request, confined to its event loop. The response ends when the
-/// connection closes.
-private final class MetricsRequestHandler: ConnectionHandler {
-    private let address: MetricsAddress
-    private let done: (Result<MetricsScrape, MetricsReader.Failure>) -> Void
-    private var response: [UInt8] = []
-    private var timer: TimerID?
-
-    init(
-        _ address: MetricsAddress,
-        then done: @escaping (Result<MetricsScrape, MetricsReader.Failure>) -> Void
-    ) {
-        self.address = address
-        self.done = done
-    }
-
-    func begin(_ runtime: ClientRuntime, _ limit: Duration) {
-        let connection = runtime.transport.connect(
-            host: address.server.host, port: address.server.port,
-            options: SocketOptions(framing: .none, connectTimeout: limit), on: runtime.loop,
-            handler: self)
-        // The timer also keeps this handler alive until the request completes.
-        timer = runtime.loop.scheduleTimer(at: runtime.loop.now + limit) {
-            self.timer = nil
-            connection.close(discarding: true)
-        }
-    }
-
-    func connected(_ connection: any Connection) {
-        let request = "GET \(address.path) HTTP/1.0\r\nHost: \(address.server)\r\n\r\n"
-        connection.send([.bytes(SharedBytes(utf8: request))])
-    }
-
-    func received(_ frames: [SharedBytes], on connection: any Connection) {
-        for frame in frames { response += frame.array }
-        if response.count > MetricsReader.maxResponseBytes { connection.close(discarding: true) }
-    }
-
-    func drained(_ connection: any Connection) {}
-
-    func closed(_ connection: any Connection, _ reason: CloseReason) {
-        if let timer { connection.loop.cancelTimer(timer) }
-        done(page(connection.loop, reason))
-    }
-
-    private func page(
-        _ loop: any EventLoop, _ reason: CloseReason
-    ) -> Result<MetricsScrape, MetricsReader.Failure> {
-        switch reason {
-        case .failed(let error): return .failure(.unreachable(error.reason))
-        case .closedLocally where response.count > MetricsReader.maxResponseBytes:
-            return .failure(.invalidResponse("the response is too large"))
-        case .closedLocally, .idle, .invalidFrame:
-            return .failure(.unreachable("the response timed out"))
-        case .closedByPeer: break
-        }
-        do {
-            let text = try MetricsReader.body(of: response)
-            return .success(
-                MetricsScrape(
-                    lines: MetricLine.all(in: text), instant: loop.now, wallTime: loop.wallTime))
-        } catch {
-            return .failure(error)
+            return String(decoding: response.body.array, as: UTF8.self)
         }
     }
 }

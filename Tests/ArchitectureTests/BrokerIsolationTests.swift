@@ -1,0 +1,44 @@
+import Testing
+
+/// A trap in the broker process takes a replica down, so that process must not run the code of the console, the schema
+/// registry or Connect (decision 0157).
+@Suite("Isolation of the broker process")
+struct BrokerIsolationTests {
+    private let sources = SourceTree.shared.sources
+
+    /// Returns the modules that `roots` import directly or indirectly, including `roots` themselves.
+    private func modules(reachableFrom roots: Set<String>) -> Set<String> {
+        let files = Dictionary(grouping: sources, by: \.module)
+        var (reached, pending) = (Set<String>(), Array(roots))
+        while let module = pending.popLast() {
+            guard reached.insert(module).inserted else { continue }
+            pending += files[module, default: []].flatMap(\.imports)
+        }
+        return reached
+    }
+
+    private func modules(in layers: Set<Layer>) -> Set<String> {
+        Set(sources.filter { $0.layer.map(layers.contains) == true }.map(\.module))
+    }
+
+    @Test func `the server and the supervisor depend on no console, schema or Connect module`() {
+        let reached = modules(reachableFrom: modules(in: [.server]).union(["ChildSupervision"]))
+        let forbidden = modules(in: [.console, .schemas, .connect]).union(["CProtobuf"])
+        #expect(reached.isSuperset(of: ["Broker", "Raft", "HTTPServer"]))
+        #expect(forbidden.isSuperset(of: ["WebConsole", "RegistryCore", "Avro"]))
+        #expect(reached.intersection(forbidden).sorted() == [])
+    }
+
+    @Test func `only the entry point of the child process creates a console or a registry`() {
+        let initializers = ["ConsoleServer(", "BrokerRegistry(", "RegistryInstance("]
+        let creators = sources.filter { file in
+            file.module == "martlet" && initializers.contains { !file.lines(with: $0).isEmpty }
+        }
+        #expect(creators.map(\.name) == ["ChildProcessMain.swift"])
+    }
+
+    @Test func `no module parses or writes HTTP messages without libmicrohttpd or libcurl`() {
+        let files = sources.filter { !$0.lines(with: "\"HTTP/").isEmpty }
+        #expect(files.map(\.path) == [])
+    }
+}

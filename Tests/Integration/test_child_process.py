@@ -1,0 +1,312 @@
+"""Tests the child process in which a node runs the web console and the schema registry."""
+
+import concurrent.futures
+import contextlib
+import http.client
+import json
+import os
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+import threading
+import unittest
+
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+
+from certificates import Certificates
+from cluster import BINARY, Cluster, child_processes, run
+from console_client import ConsoleClient
+from databases import eventually
+from schema_registry import FAST_GROUPS, Rest, record_schema, registry_port
+
+MIB = 2**20
+SECRET = "planted-secret-7f3a"
+
+
+def has_exited(pid):
+    """Whether all threads of a process have exited. An orphan can stay a zombie if no init process reaps it."""
+    try:
+        with open(f"/proc/{pid}/stat") as file:
+            return file.read().rpartition(")")[2].split()[0] == "Z" and len(os.listdir(f"/proc/{pid}/task")) == 1
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
+
+class Traffic:
+    """A producer and a consumer that run in the background, and that fail the test after any error or lost record."""
+
+    def __init__(self, test, topic, prefix):
+        self.test, self.topic, self.prefix = test, topic, prefix
+        self.errors, self.sent, self.received, self.is_done = [], 0, [], threading.Event()
+        settings = {"bootstrap.servers": test.cluster.bootstrap, "error_cb": self.errors.append}
+        self.producer = Producer({**settings, "retries": 0, "acks": "all"})
+        self.consumer = Consumer({**settings, "group.id": "traffic", "enable.auto.commit": False})
+        self.consumer.assign([TopicPartition(topic, 0, 0)])
+        self.thread = threading.Thread(target=self.produce)
+
+    def produce(self):
+        while not self.is_done.wait(0.02):
+            self.producer.produce(self.topic, self.prefix + b"%d" % self.sent,
+                                  on_delivery=lambda error, _: error and self.errors.append(error))
+            self.sent += 1
+            self.producer.poll(0)
+            self.consume()
+
+    def consume(self):
+        for message in self.consumer.consume(1_000, 0):
+            self.received.append(message.error() or message.value())
+        return len(self.received)
+
+    def __enter__(self):
+        self.thread.start()
+        eventually(lambda: self.received, "the first record")
+        return self
+
+    def __exit__(self, kind, value, trace):
+        self.is_done.set()
+        self.thread.join()
+        with contextlib.closing(self.consumer):
+            if kind is None:
+                self.test.assertEqual((self.producer.flush(90), self.errors), (0, []))
+                eventually(lambda: self.consume() >= self.sent, "all records")
+                self.test.assertEqual(self.received, [self.prefix + b"%d" % n for n in range(self.sent)])
+
+
+class ChildProcessTest(unittest.TestCase):
+    def prepare(self, **settings):
+        self.cluster = self.enterContext(Cluster(1, **{
+            "schema.registry.listeners": f"http://127.0.0.1:{registry_port(1)}", **FAST_GROUPS,
+            "schema.registry.kafkagroup.session.timeout.ms": 3_000,
+            "transaction.state.log.num.partitions": 1, "transaction.state.log.replication.factor": 1,
+            "transaction.state.log.min.isr": 1, **settings}))
+        self.node, self.registry = self.cluster.nodes[1], Rest(registry_port(1))
+        self.console = ConsoleClient(self.cluster.http_port(1))
+
+    def start(self, **settings):
+        self.prepare(**settings)
+        self.cluster.start(120)
+
+    def metric(self, name):
+        """Returns the value of a series, or None if the node does not export the series."""
+        values = [line.split()[-1] for line in self.node.metrics().splitlines() if line.startswith(name + " ")]
+        return float(values[0]) if values else None
+
+    def restarts(self, cause):
+        return self.metric(f'martlet_child_process_restarts_total{{cause="{cause}"}}')
+
+    def running_child(self, replacing=None):
+        """Waits until a child process other than `replacing` serves the console, and returns its process ID."""
+        if replacing:
+            eventually(lambda: self.node.child() not in (None, replacing), "a new child process")
+        eventually(lambda: self.console.send("GET", "/")[0] == 200, "the console")
+        return self.node.child()
+
+    def assert_probes_work(self):
+        for path in "/ready", "/live", "/metrics":
+            self.assertEqual(ConsoleClient(self.console.port).send("GET", path)[0], 200, path)
+
+    def produce(self, topic, value):
+        """Returns the error code with which the broker rejects the record, or None."""
+        errors, producer = [], Producer({"bootstrap.servers": self.cluster.bootstrap})
+        producer.produce(topic, value, on_delivery=lambda error, _: errors.append(error and error.code()))
+        self.assertEqual(producer.flush(90), 0)
+        return errors[0]
+
+    def register(self, subject, name):
+        """Registers a schema, and returns the prefix of the records that use it."""
+        return b"\0" + self.registry.register(subject, record_schema(name)).to_bytes(4, "big")
+
+
+class Faults(ChildProcessTest):
+    def exhaust_memory(self):
+        """Makes the console decode a small record to a large value, until the node kills the child process."""
+        item = {"type": "record", "name": "R", "fields": [{"name": "n" * 1_000, "type": "null"}]}
+        schema = self.registry.register("large-value", json.dumps({"type": "array", "items": item}))
+        self.cluster.create_topic("large")
+        # Each record is an array of 3,000 items, and decodes to 3 MB.
+        for _ in range(8):
+            self.assertIsNone(self.produce("large", b"\0" + schema.to_bytes(4, "big") + b"\xf0\x2e\0"))
+
+        def browse(_):
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                ConsoleClient(self.console.port).send("GET", "/api/records?topic=large&from=earliest")
+
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            eventually(lambda: list(pool.map(browse, range(8))) and self.restarts("memory"), "the memory limit")
+
+    def test_no_kafka_client_notices_when_the_child_is_killed_frozen_or_out_of_memory(self):
+        self.start(child_process_memory_max_bytes=48 * MIB)
+        self.cluster.create_topic("checked", confluent_value_schema_validation="true")
+        with Traffic(self, "checked", self.register("checked-value", "Checked")):
+            child = self.running_child()
+            for number in signal.SIGKILL, signal.SIGSEGV:
+                os.kill(child, number)
+                self.assert_probes_work()
+                child = self.running_child(replacing=child)
+            self.assertEqual(self.restarts("exited"), 2)
+
+            os.kill(child, signal.SIGSTOP)
+            self.assert_probes_work()
+            status, body = self.console.send("GET", "/api/cluster")
+            self.assertEqual((status, self.console.headers["Retry-After"]), (503, "5"))
+            self.assertIn(b"The broker is not affected", body)
+            child = self.running_child(replacing=child)
+            self.assertEqual(self.restarts("unresponsive"), 1)
+
+            self.exhaust_memory()
+            self.assertIn("raise child.process.memory.max.bytes", self.node.tail(1_000))
+            self.running_child(replacing=child)
+            self.assertEqual(self.registry.ok("GET", "/subjects"), ["checked-value", "large-value"])
+        self.assertIsNone(self.node.process.poll())
+
+    def test_a_crash_loop_backs_off_and_clients_receive_503_in_the_meantime(self):
+        self.start()
+        self.running_child()
+
+        def kill_until_long_backoff():
+            with contextlib.suppress(ProcessLookupError):
+                if child := self.node.child():
+                    os.kill(child, signal.SIGKILL)
+            return "backoff=5000ms" in self.node.tail()
+
+        eventually(kill_until_long_backoff, "the longest backoff")
+        self.assertEqual(self.registry.error("GET", "/subjects"), 503)
+        self.assertEqual(self.console.send("GET", "/")[0], 503)
+        self.assertEqual((self.restarts("exited"), self.metric("martlet_child_process_running")), (7, 0))
+        self.running_child()
+        self.assertEqual(self.registry.ok("GET", "/subjects"), [])
+
+    def test_a_connection_that_a_killed_child_has_not_received_is_served_by_the_next_child(self):
+        self.start()
+        child = self.running_child()
+        os.kill(child, signal.SIGSTOP)
+        connection = http.client.HTTPConnection("127.0.0.1", self.registry.port, timeout=90)
+        self.addCleanup(connection.close)
+        connection.request("GET", "/subjects")
+        os.kill(child, signal.SIGKILL)
+        self.assertEqual(connection.getresponse().status, 200)
+
+    def test_schema_id_validation_follows_registrations_and_deletions_after_a_restart_of_the_child(self):
+        self.start()
+        self.cluster.create_topic("checked", confluent_value_schema_validation="true")
+        first = self.register("checked-value", "First")
+        self.assertIsNone(self.produce("checked", first))
+        child = self.running_child()
+        os.kill(child, signal.SIGKILL)
+        self.running_child(replacing=child)
+        for query in "", "?permanent=true":
+            self.registry.ok("DELETE", f"/subjects/checked-value{query}")
+        eventually(lambda: self.produce("checked", first) == KafkaError.INVALID_RECORD, "the deletion")
+        self.assertIsNone(self.produce("checked", self.register("checked-value", "Second")))
+
+    def test_the_node_itself_responds_to_https_requests_while_the_child_is_frozen(self):
+        self.prepare()
+        certificates = Certificates(os.path.join(self.cluster.directory, "console"))
+        self.node.write_config(console_ssl_keystore_type="PEM",
+                               console_ssl_keystore_location=certificates.make("console"))
+        self.cluster.start(120)
+        self.console.context = ssl.create_default_context(cafile=certificates.authority)
+        os.kill(self.running_child(), signal.SIGSTOP)
+        self.assertEqual(self.console.send("GET", "/")[0], 503)
+        self.assertEqual(self.console.send("GET", "/ready"), (200, b"ready\n"))
+
+
+class Lifecycle(ChildProcessTest):
+    def test_the_child_starts_on_first_use_and_inherits_no_files_or_secrets(self):
+        self.start(delegation_token_secret_key=SECRET)
+        self.cluster.create_topic("t")
+        self.assert_probes_work()
+        socket.create_connection(("127.0.0.1", self.registry.port)).close()
+        self.assertIsNone(self.node.child())
+        self.assertEqual(self.registry.ok("GET", "/subjects"), [])
+        process = f"/proc/{self.node.child()}"
+        for name in "cmdline", "environ":
+            with open(f"{process}/{name}") as file:
+                self.assertNotIn(SECRET, file.read())
+        with open(f"{process}/oom_score_adj") as file:
+            self.assertEqual(file.read(), "1000\n")
+        files = set()
+        for descriptor in os.listdir(f"{process}/fd"):
+            with contextlib.suppress(FileNotFoundError):
+                files.add(os.readlink(f"{process}/fd/{descriptor}"))
+        self.assertEqual({path for path in files if path.startswith(self.cluster.directory)}, {self.node.log})
+
+    def test_the_node_reports_the_metrics_of_the_child_and_sets_its_log_levels(self):
+        self.start()
+        self.registry.ok("GET", "/subjects")
+        eventually(lambda: self.metric('martlet_schema_registry_responses_total{status="200"}') == 1, "the counter")
+        self.assertEqual(self.metric("martlet_child_process_running"), 1)
+        self.assertTrue(0 < self.metric("martlet_child_process_memory_bytes")
+                        < self.metric("martlet_child_process_memory_max_bytes"))
+
+        def set_level(level):
+            run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--broker-logger", "1",
+                "--add-config", f"console={level}")
+
+        set_level("ERROR")
+        child = self.node.child()
+        os.kill(child, signal.SIGKILL)
+        self.running_child(replacing=child)
+        self.assertEqual(self.console.send("GET", "/api/%ff")[0], 400)
+        set_level("WARN")
+        other = ConsoleClient(self.console.port, source="127.0.0.2")
+        eventually(lambda: other.send("POST", "/api/login", Content_Length=str(2**30))[0] == 413
+                   and "The request body exceeds" in self.node.tail(), "the log line of the second rejection")
+        self.assertNotIn("malformed", self.node.tail(1_000))
+
+    def test_a_frozen_child_ends_with_its_killed_parent_and_the_node_restarts_at_once(self):
+        self.start()
+        self.register("s", "S")
+        child = self.running_child()
+        os.kill(child, signal.SIGSTOP)
+        self.node.kill()
+        self.node.start()
+        eventually(lambda: has_exited(child), "the exit of the child process")
+        self.node.wait_ready(120)
+        self.assertEqual(self.registry.ok("GET", "/subjects"), ["s"])
+
+    def test_a_controlled_shutdown_ends_the_child_without_a_restart_even_if_the_child_is_frozen(self):
+        self.start()
+        for is_frozen in False, True:
+            self.register("s", "S")
+            child = self.running_child()
+            if is_frozen:
+                os.kill(child, signal.SIGSTOP)
+            # A terminal sends Ctrl-C to the whole process group.
+            os.killpg(self.node.process.pid, signal.SIGINT)
+            self.assertEqual(self.node.process.wait(90), 0)
+            self.assertTrue(has_exited(child))
+            self.assertNotIn("childProcessRestarting", self.node.tail(1_000))
+            self.node.start()
+            self.node.wait_ready(120)
+
+    def test_the_child_starts_after_the_binary_was_replaced_on_disk(self):
+        self.prepare()
+        self.node.binary = os.path.join(self.cluster.directory, "martlet")
+        shutil.copy(BINARY, self.node.binary)
+        self.cluster.start(120)
+        os.remove(self.node.binary)
+        shutil.copy("/bin/false", self.node.binary)
+        self.assertEqual(self.console.send("GET", "/")[0], 200)
+
+    def test_a_node_with_process_id_1_restarts_its_child_and_leaves_no_zombie(self):
+        prefix = ["unshare", "--pid", "--kill-child", "--mount-proc"]
+        if subprocess.run([*prefix, "true"], capture_output=True).returncode != 0:
+            self.skipTest("needs permission to create a PID namespace")
+        self.prepare()
+        self.node.prefix = prefix
+        self.cluster.start(120)
+        self.assertEqual(self.console.send("GET", "/")[0], 200)
+        [node] = child_processes(self.node.process.pid)
+        [child] = child_processes(node)
+        os.kill(child, signal.SIGKILL)
+        eventually(lambda: self.restarts("exited") == 1 and self.console.send("GET", "/")[0] == 200, "the restart")
+        self.assertEqual([has_exited(pid) for pid in child_processes(node)], [False])
+        os.kill(node, signal.SIGTERM)
+        self.assertEqual(self.node.process.wait(90), 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
