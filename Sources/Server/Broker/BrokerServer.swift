@@ -53,6 +53,7 @@ public final class BrokerServer: Sendable {
     ///   - memory: The division of the process's memory limit into budgets.
     ///   - processStats: Returns operating system statistics of the process for `/metrics`, or nil if unavailable.
     ///   - resolveVariables: Replaces the config provider variables in dynamic configs.
+    ///   - startHTTPServer: Starts the server behind `http.listener`. If it is nil, the node has no such listener.
     ///   - serving: Called once, on the metadata loop, when the node starts to serve.
     ///   - failed: Called with a message after a fatal error. The caller should print it and exit.
     public static func start(
@@ -60,6 +61,7 @@ public final class BrokerServer: Sendable {
         metrics: Metrics, memory: MemoryPlan = .unlimited,
         processStats: @escaping @Sendable () -> ProcessStats? = { nil },
         resolveVariables: @escaping PropertyResolver = { $0 },
+        startHTTPServer: HTTPServerStarter? = nil,
         serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
     ) throws(StartError) -> BrokerServer {
@@ -76,11 +78,12 @@ public final class BrokerServer: Sendable {
             processStats: processStats, resolveVariables: resolveVariables)
         node.logMemoryPlan()
         if let loadError = node.authConfig.loadError { throw StartError(loadError) }
-        return try BrokerServer(node, checked, serving: serving, failed: failed)
+        return try BrokerServer(node, checked, startHTTPServer, serving: serving, failed: failed)
     }
 
     private init(
-        _ node: Node, _ checked: ValidatedLogDirectories, serving: @escaping @Sendable () -> Void,
+        _ node: Node, _ checked: ValidatedLogDirectories, _ startHTTPServer: HTTPServerStarter?,
+        serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
     ) throws(StartError) {
         self.node = node
@@ -107,8 +110,9 @@ public final class BrokerServer: Sendable {
             try socketServer.start()
             let collectors = MetricsEndpoint.Collectors(
                 node, shards, brokerStorage, on: node.httpLoop)
-            metricsListener = try Self.listenForMetrics(node, collectors, brokerStorage)
-            dedicatedMetricsListener = try MetricsServer.dedicated(node, collectors, brokerStorage)
+            metricsListener = try Self.listenForMetrics(
+                node, collectors, brokerStorage)
+            dedicatedMetricsListener = try MetricsServer.dedicated(node, collectors, brokerStorage, startHTTPServer)
             setAsideMonitor = SetAsideMonitor(node: node, directories: checked.directories)
             storage = try NodeStorage.open(
                 checked, world: node.world, log: node.logging.log("storage"))
@@ -275,19 +279,22 @@ public final class BrokerServer: Sendable {
         return driver
     }
 
-    /// Starts the metrics listener. If the default address is in use, the node logs a warning and runs without it.
+    /// Starts the metrics listener. If the default address is in use or the HTTP library is missing, the node logs a
+    /// warning and runs without the listener.
     private static func listenForMetrics(
-        _ node: Node, _ collectors: MetricsEndpoint.Collectors, _ storage: BrokerStorage
+        _ node: Node, _ collectors: MetricsEndpoint.Collectors, _ storage: BrokerStorage,
+        _ startHTTPServer: HTTPServerStarter?
     ) throws(StartError) -> MetricsServer? {
-        guard let address = node.configuration.httpListener else { return nil }
+        guard let address = node.configuration.httpListener, let startHTTPServer else { return nil }
         let metrics = MetricsEndpoint(node, collectors, boundHost: address.host, isDedicated: false)
-        do throws(NetworkError) {
+        do {
             return try MetricsServer(
-                host: address.host, port: address.port,
+                address,
                 on: node.httpLoop,
                 transport: node.world.transport,
-                source: .of(node, storage, metrics))
-        } catch {
+                source: .of(node, storage, metrics),
+                startHTTPServer: startHTTPServer)
+        } catch let error as NetworkError {
             let isDefault = node.configuration.settings.fromFile["http.listener"] == nil
             guard isDefault, error.kind == .addressInUse else {
                 throw StartError(SocketServer.message(for: error))
@@ -298,6 +305,14 @@ public final class BrokerServer: Sendable {
                     "address": "\(error.address)",
                     "cause":
                         "The address is in use by another process. Change http.listener.",
+                ])
+            return nil
+        } catch {
+            node.log.warn(
+                "metricsListenerDisabled",
+                [
+                    "address": "\(address)",
+                    "cause": "The node runs without probes, metrics and the console. \(error)",
                 ])
             return nil
         }
