@@ -111,7 +111,7 @@ public final class BrokerServer: Sendable {
             let collectors = MetricsEndpoint.Collectors(
                 node, shards, brokerStorage, on: node.httpLoop)
             metricsListener = try Self.listenForMetrics(
-                node, collectors, brokerStorage)
+                node, collectors, brokerStorage, startHTTPServer)
             dedicatedMetricsListener = try MetricsServer.dedicated(node, collectors, brokerStorage, startHTTPServer)
             setAsideMonitor = SetAsideMonitor(node: node, directories: checked.directories)
             storage = try NodeStorage.open(

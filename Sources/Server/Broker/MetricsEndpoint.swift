@@ -80,8 +80,10 @@ struct MetricsEndpoint: Sendable {
 extension MetricsServer {
     /// Starts the server on `metrics.listener`. Returns nil if that setting is empty.
     static func dedicated(
-        _ node: Node, _ collectors: MetricsEndpoint.Collectors, _ storage: BrokerStorage
+        _ node: Node, _ collectors: MetricsEndpoint.Collectors, _ storage: BrokerStorage,
+        _ startHTTPServer: BrokerServer.HTTPServerStarter?
     ) throws(StartError) -> MetricsServer? {
+        guard let startHTTPServer else { return nil }
         guard let address = node.configuration.metricsListener else {
             if node.configuration.restrictsAccess, node.configuration.httpListener != nil {
                 let remedy = "To export the series of topics and groups, set metrics.listener."
@@ -90,10 +92,10 @@ extension MetricsServer {
             return nil
         }
         let metrics = MetricsEndpoint(node, collectors, boundHost: address.host, isDedicated: true)
-        do throws(NetworkError) {
+        do {
             return try MetricsServer(
-                host: address.host, port: address.port, on: node.httpLoop,
-                transport: node.world.transport, source: .of(node, storage, metrics))
+                address, on: node.httpLoop, transport: node.world.transport,
+                source: .of(node, storage, metrics), startHTTPServer: startHTTPServer)
         } catch {
             throw StartError(
                 "The node cannot listen on \(address): \(error). Change metrics.listener.")
