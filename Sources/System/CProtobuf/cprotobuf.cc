@@ -1,5 +1,7 @@
 #include "cprotobuf.h"
 
+#include "file_checks.h"
+
 #include <google/protobuf/any.pb.h>
 #include <google/protobuf/api.pb.h>
 #include <google/protobuf/compiler/parser.h>
@@ -9,81 +11,49 @@
 #include <google/protobuf/field_mask.pb.h>
 #include <google/protobuf/io/tokenizer.h>
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
-#include <google/protobuf/reflection.h>
 #include <google/protobuf/struct.pb.h>
 #include <google/protobuf/timestamp.pb.h>
 #include <google/protobuf/wrappers.pb.h>
 
+#include <algorithm>
 #include <set>
-#include <stdexcept>
+#include <utility>
 
-namespace pb = google::protobuf;
+using namespace martlet;
 
 struct cprotobuf_compiler {
     pb::DescriptorPool pool;
-    // The number of messages in the pool.
-    int message_count = 0;
+    // The sizes of the files in the pool.
+    Totals totals;
     std::string output;
 };
 
 namespace {
 
-// libprotobuf's parser is recursive and has no depth limit.
-constexpr size_t depth_max = 32;
-// The linker stores the full name of every element, and compares each range with every other range and field.
-constexpr size_t full_name_max = 512;
-constexpr int ranges_max = 500;
-constexpr int imports_max = 1000;
-// The linker compares each option of an element with the earlier ones, and recurses along the parts of its name.
-constexpr int options_max = 200;
-constexpr int option_name_parts_max = 16;
-// To interpret an option, libprotobuf recurses through all messages that the option's type can reach.
-constexpr int messages_max = 4000;
-
-// Keeps the first error of the parser or the linker.
-struct FirstError : pb::io::ErrorCollector, pb::DescriptorPool::ErrorCollector {
-    std::string text;
-
-    void AddError(int line, pb::io::ColumnNumber column, const std::string &message) override {
-        if (!text.empty()) return;
-        text = "line " + std::to_string(line + 1) + ", column " + std::to_string(column + 1) + ": " + message;
-    }
-
-    void AddError(const std::string &, const std::string &element, const pb::Message *, ErrorLocation,
-                  const std::string &message) override {
-        if (text.empty()) text = element + ": " + message;
-    }
-};
-
-void require(bool condition, const std::string &message) {
-    if (!condition) throw std::runtime_error(message);
-}
-
-// .proto files have comments in the style of C++. The values of options have them in the style of the shell.
-void check_depth(const std::string &text, pb::io::Tokenizer::CommentStyle comments) {
+// Confluent's Java library prints the default of a bytes field without quotes. Returns the text with those quotes
+// restored. The text is unchanged if it has no such default, so that errors have the client's line numbers.
+std::string quote_bytes_defaults(const std::string &text) {
     pb::io::ArrayInputStream stream(text.data(), static_cast<int>(text.size()));
     FirstError error;
     pb::io::Tokenizer tokens(&stream, &error);
-    tokens.set_comment_style(comments);
-    // The closing brackets that are expected, innermost last.
-    std::string expected;
+    std::string output, previous, before_previous;
+    bool is_bytes_field = false, has_changed = false;
     while (tokens.Next()) {
-        if (tokens.current().type != pb::io::Tokenizer::TYPE_SYMBOL) continue;
-        char symbol = tokens.current().text[0];
-        if (symbol == '{') expected += '}';
-        if (symbol == '[') expected += ']';
-        if (symbol == '<') expected += '>';
-        if (!expected.empty() && symbol == expected.back()) expected.pop_back();
-        if (expected.size() > depth_max) {
-            throw std::runtime_error("the file is nested more than " + std::to_string(depth_max) + " levels deep");
-        }
+        const std::string &token = tokens.current().text;
+        bool is_unquoted = is_bytes_field && before_previous == "default" && previous == "=" &&
+                           tokens.current().type != pb::io::Tokenizer::TYPE_STRING;
+        bool is_empty = token == "]" || token == ",";
+        output += !is_unquoted ? token + " " : is_empty ? "\"\"" + token + " " : "\"" + token + "\" ";
+        has_changed = has_changed || is_unquoted;
+        if (token == "bytes" && (previous == "optional" || previous == "required")) is_bytes_field = true;
+        if (token == ";") is_bytes_field = false;
+        before_previous = std::exchange(previous, token);
     }
-    // The parser recovers from these errors, and could then see other brackets than this function did.
-    require(error.text.empty(), error.text);
+    return has_changed && error.text.empty() ? output : text;
 }
 
 pb::FileDescriptorProto parse(const std::string &text) {
-    check_depth(text, pb::io::Tokenizer::CPP_COMMENT_STYLE);
+    check_text(text);
     pb::io::ArrayInputStream stream(text.data(), static_cast<int>(text.size()));
     // Stops at the first error, because the parser's recovery skips closing braces and so defeats the depth check.
     struct : FirstError {
@@ -102,60 +72,27 @@ pb::FileDescriptorProto parse(const std::string &text) {
     return file;
 }
 
-// Calls `visit` with each element below `element` and the element's full name.
-template <typename Visitor> void walk(pb::Message &element, const std::string &name, const Visitor &visit) {
-    visit(element, name);
-    const pb::Reflection *reflection = element.GetReflection();
-    std::vector<const pb::FieldDescriptor *> fields;
-    reflection->ListFields(element, &fields);
-    for (const pb::FieldDescriptor *field : fields) {
-        if (!field->message_type() || !field->is_repeated()) continue;
-        const pb::FieldDescriptor *name_field = field->message_type()->FindFieldByName("name");
-        for (int index = 0; index < reflection->FieldSize(element, field); index++) {
-            pb::Message &child = *reflection->MutableRepeatedMessage(&element, field, index);
-            walk(child, name_field ? name + "." + child.GetReflection()->GetString(child, name_field) : name, visit);
+// Confluent's normalization sorts the constants of an enum by number, and the linker requires zero to come first in
+// proto3. Moves the constant zero in front of the negative constants that precede it.
+pb::FileDescriptorProto with_zero_constants_first(pb::FileDescriptorProto file) {
+    if (file.syntax() != "proto3") return file;
+    auto reorder = [](pb::RepeatedPtrField<pb::EnumDescriptorProto> &enums) {
+        for (pb::EnumDescriptorProto &enumeration : enums) {
+            auto first = enumeration.mutable_value()->pointer_begin(), end = enumeration.mutable_value()->pointer_end();
+            auto zero = std::find_if(first, end, [](auto *constant) { return constant->number() >= 0; });
+            if (zero != end && (*zero)->number() == 0) std::rotate(first, zero, zero + 1);
         }
+    };
+    reorder(*file.mutable_enum_type());
+    std::vector<pb::DescriptorProto *> pending(file.mutable_message_type()->pointer_begin(),
+                                               file.mutable_message_type()->pointer_end());
+    while (!pending.empty()) {
+        pb::DescriptorProto *message = pending.back();
+        pending.pop_back();
+        reorder(*message->mutable_enum_type());
+        for (pb::DescriptorProto &nested : *message->mutable_nested_type()) pending.push_back(&nested);
     }
-}
-
-void check_options(const pb::Message &element) {
-    const pb::FieldDescriptor *field = element.GetDescriptor()->FindFieldByName("options");
-    if (!field || !element.GetReflection()->HasField(element, field)) return;
-    const pb::Message &options = element.GetReflection()->GetMessage(element, field);
-    auto list = options.GetReflection()->GetRepeatedFieldRef<pb::UninterpretedOption>(
-        options, options.GetDescriptor()->FindFieldByName("uninterpreted_option"));
-    require(list.size() <= options_max, "an element has more than " + std::to_string(options_max) + " options");
-    for (const pb::UninterpretedOption &option : list) {
-        require(option.name_size() <= option_name_parts_max,
-                "the name of an option has more than " + std::to_string(option_name_parts_max) + " parts");
-        // A descriptor in Base64 has not passed through `parse`.
-        check_depth(option.aggregate_value(), pb::io::Tokenizer::SH_COMMENT_STYLE);
-    }
-}
-
-// Checks the limits of a file, and adds its messages to `message_count`.
-void check_sizes(pb::FileDescriptorProto &file, int &message_count) {
-    require(file.dependency_size() <= imports_max,
-            "the file has more than " + std::to_string(imports_max) + " imports");
-    walk(file, file.package(), [&](pb::Message &element, const std::string &name) {
-        if (name.size() > full_name_max) {
-            throw std::runtime_error("a full name is longer than " + std::to_string(full_name_max) + " bytes");
-        }
-        check_options(element);
-        int ranges = 0;
-        if (auto *message = dynamic_cast<pb::DescriptorProto *>(&element)) {
-            message_count++;
-            ranges = message->reserved_range_size() + message->extension_range_size();
-        } else if (auto *enumeration = dynamic_cast<pb::EnumDescriptorProto *>(&element)) {
-            ranges = enumeration->reserved_range_size();
-        }
-        if (ranges > ranges_max) {
-            throw std::runtime_error(name.substr(name.rfind('.') + 1) + " has more than " + std::to_string(ranges_max) +
-                                     " reserved and extension ranges");
-        }
-    });
-    require(message_count <= messages_max,
-            "the schema and its references have more than " + std::to_string(messages_max) + " messages");
+    return file;
 }
 
 // Removes the imports that are not in the pool, and returns the first of them. Confluent's registry also accepts such
@@ -179,9 +116,10 @@ std::string remove_missing_imports(pb::FileDescriptorProto &file, const pb::Desc
     return missing;
 }
 
-// Removes the options that are declared by extensions or by a later version of descriptor.proto.
-void remove_unknown_options(pb::FileDescriptorProto &file) {
-    walk(file, "", [](pb::Message &element, const std::string &) {
+// Removes the options that are declared by extensions or by a later version of descriptor.proto, and also the option
+// with the name `also`.
+void remove_unknown_options(pb::FileDescriptorProto &file, const std::string &also = "") {
+    walk(file, "", [&](pb::Message &element, const std::string &) {
         const pb::FieldDescriptor *field = element.GetDescriptor()->FindFieldByName("options");
         if (!field || !element.GetReflection()->HasField(element, field)) return;
         pb::Message &options = *element.GetReflection()->MutableMessage(&element, field);
@@ -190,7 +128,7 @@ void remove_unknown_options(pb::FileDescriptorProto &file) {
         for (int index = reflection->FieldSize(options, list) - 1; index >= 0; index--) {
             auto &option = static_cast<const pb::UninterpretedOption &>(
                 reflection->GetRepeatedMessage(options, list, index));
-            if (option.name_size() > 0 && !option.name(0).is_extension() &&
+            if (option.name_size() > 0 && !option.name(0).is_extension() && option.name(0).name_part() != also &&
                 options.GetDescriptor()->FindFieldByName(option.name(0).name_part())) {
                 continue;
             }
@@ -204,28 +142,35 @@ void remove_unknown_options(pb::FileDescriptorProto &file) {
 const pb::FileDescriptor &link(pb::FileDescriptorProto file, const std::string &name, pb::DescriptorPool &pool) {
     file.set_name(name);
     std::string missing = remove_missing_imports(file, pool);
-    FirstError first, second;
+    FirstError first, second, third;
     if (const pb::FileDescriptor *linked = pool.BuildFileCollectingErrors(file, &first)) return *linked;
     // Confluent's registry does not resolve custom options, so registered schemas may use undeclared ones.
     remove_unknown_options(file);
     if (const pb::FileDescriptor *linked = pool.BuildFileCollectingErrors(file, &second)) return *linked;
-    if (missing.empty()) throw std::runtime_error(second.text);
-    throw std::runtime_error(second.text + " The import \"" + missing + "\" is not among the schema's references.");
+    // Confluent's Java library names the entry of the map `labels` "labelsEntry", and the linker requires
+    // "LabelsEntry". The caller recognizes such an entry by the option in the parsed file.
+    remove_unknown_options(file, "map_entry");
+    if (const pb::FileDescriptor *linked = pool.BuildFileCollectingErrors(file, &third)) return *linked;
+    if (missing.empty()) throw std::runtime_error(third.text);
+    throw std::runtime_error(third.text + " The import \"" + missing + "\" is not among the schema's references.");
 }
 
 // Map entries remain messages of their own, because the clients that register descriptors count them in message
 // indexes.
-pb::FileDescriptorProto decompile(pb::FileDescriptorProto file, const pb::DescriptorPool &pool, int message_count) {
-    check_sizes(file, message_count);
+pb::FileDescriptorProto decompile(pb::FileDescriptorProto file, const pb::DescriptorPool &pool, Totals totals) {
+    check_sizes(file, totals);
     std::set<std::string> map_entries;
     walk(file, "", [&](pb::Message &element, const std::string &name) {
         auto *message = dynamic_cast<pb::DescriptorProto *>(&element);
         if (!message || !message->options().map_entry()) return;
         map_entries.insert(name);
         message->mutable_options()->clear_map_entry();
+        if (message->options().ByteSizeLong() == 0) message->clear_options();
     });
     pb::DescriptorPool scratch(&pool);
-    pb::FileDescriptorProto parsed = parse(link(file, "<descriptor>", scratch).DebugString());
+    const pb::FileDescriptor &linked = link(file, "<descriptor>", scratch);
+    check_printable(linked, file, totals);
+    pb::FileDescriptorProto parsed = parse(linked.DebugString());
     *parsed.mutable_dependency() = file.dependency();
     *parsed.mutable_public_dependency() = file.public_dependency();
     walk(parsed, "", [&](pb::Message &element, const std::string &name) {
@@ -264,11 +209,11 @@ pb::FileDescriptorProto well_known(const std::string &name) {
 pb::FileDescriptorProto run(cprotobuf_compiler &compiler, CProtobufStep step, const std::string &name,
                             const std::string &input) {
     switch (step) {
-    case CProtobufStepParse: return parse(input);
-    case CProtobufStepDecompile: return decompile(decode(input), compiler.pool, compiler.message_count);
+    case CProtobufStepParse: return with_zero_constants_first(parse(quote_bytes_defaults(input)));
+    case CProtobufStepDecompile: return decompile(decode(input), compiler.pool, compiler.totals);
     case CProtobufStepLink: {
         pb::FileDescriptorProto file = decode(input);
-        check_sizes(file, compiler.message_count);
+        check_sizes(file, compiler.totals);
         return encode(link(std::move(file), name, compiler.pool));
     }
     case CProtobufStepWellKnown: return well_known(name);
