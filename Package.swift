@@ -264,7 +264,9 @@ let streams: [Target] = [
 let schemas: [Target] = [
     module("SchemaModel", in: "Schemas", uses: ["TextFormats"]),
     module("Avro", in: "Schemas", uses: ["Bytes", "Compression", "TextFormats", "SchemaModel"]),
-    module("JSONSchema", in: "Schemas", uses: ["Model", "Patterns", "TextFormats", "SchemaModel"]),
+    module(
+        "JSONSchema", in: "Schemas",
+        uses: ["Bytes", "Model", "Patterns", "TextFormats", "SchemaModel"]),
     module("Protobuf", in: "Schemas", uses: ["CProtobuf", "Bytes", "TextFormats", "SchemaModel"]),
     module(
         "SchemaFormats", in: "Schemas",
@@ -750,6 +752,13 @@ let unitTests: [Target] = [
     tests(
         "RegistryTests", in: "Schemas",
         uses: ["Bytes", "HTTPRouting", "Model", "RegistryCore", "RegistrySimulation"]),
+    tests(
+        "SchemaLimitTests", in: "Schemas",
+        uses: [
+            "Avro",
+            "Bytes", "ConnectAPI", "ConnectSchemas", "Protobuf", "RegistryClient", "SchemaFormats",
+            "SchemaModel",
+        ]),
 ]
 
 let projectTests: [Target] = [

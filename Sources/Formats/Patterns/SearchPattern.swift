@@ -9,6 +9,11 @@ internal import CRE2
     /// The maximum pattern length in bytes.
     public static let lengthMax = 8_192
     private static let memoryMax: Int64 = 1 << 20
+    /// The memory limit for a pattern that fits into it. RE2 fills the rest of a limit with a cache while it matches,
+    /// and a schema may have thousands of patterns.
+    private static let smallMemoryMax: Int64 = 64 << 10
+    /// The highest number of instructions with which RE2 can still run an automaton within `smallMemoryMax`.
+    private static let smallSizeMax: Int32 = 200
     /// The names that ECMAScript has for Unicode's main categories, and RE2's names for them.
     private static let categories = [
         "Letter": "L", "Lowercase_Letter": "Ll", "Uppercase_Letter": "Lu", "Mark": "M",
@@ -22,14 +27,12 @@ internal import CRE2
     /// Compiles a pattern in the syntax of ECMAScript or Java.
     public init(_ text: String) throws(PatternError) {
         guard text.utf8.count <= Self.lengthMax else { throw .tooLong(limit: Self.lengthMax) }
-        var translated = Self.translate(text)
-        // SAFETY: RE2 copies the pattern before it returns.
-        let handle = translated.withUTF8 { bytes in
-            unsafe bytes.withMemoryRebound(to: CChar.self) {
-                unsafe cre2_make($0.baseAddress, $0.count, Self.memoryMax)
-            }
+        let translated = Self.translate(text)
+        var handle = unsafe Self.compile(translated, memory: Self.smallMemoryMax)
+        if unsafe cre2_error(handle) != nil || cre2_size(handle) > Self.smallSizeMax {
+            unsafe cre2_free(handle)
+            unsafe handle = Self.compile(translated, memory: Self.memoryMax)
         }
-        guard let handle = unsafe handle else { preconditionFailure("RE2 returned a null pattern") }
         do {
             backtracking = unsafe cre2_error(handle) == nil ? nil : try Self.anchored(translated)
         } catch {
@@ -41,6 +44,21 @@ internal import CRE2
 
     deinit { unsafe cre2_free(compiled) }
 
+    private static func compile(_ text: String, memory: Int64) -> OpaquePointer {
+        var text = text
+        // SAFETY: RE2 copies the pattern before it returns.
+        let handle = text.withUTF8 { bytes in
+            unsafe bytes.withMemoryRebound(to: CChar.self) {
+                unsafe cre2_make($0.baseAddress, $0.count, memory)
+            }
+        }
+        guard let handle = unsafe handle else { preconditionFailure("RE2 returned a null pattern") }
+        return unsafe handle
+    }
+
+    /// True if the pattern needs more than the small memory limit.
+    public var isLarge: Bool { size > Self.smallSizeMax }
+
     /// The size of the compiled pattern in instructions, or for a backtracking pattern its step limit.
     public var size: Int {
         backtracking == nil ? Int(unsafe cre2_size(compiled)) : Int(CapturingPattern.stepsMax)
@@ -48,7 +66,10 @@ internal import CRE2
 
     /// Returns an upper bound on the steps of `occurs(in:)` for a text of `length` bytes.
     public func steps(forLength length: Int) -> Int {
-        backtracking == nil ? size * (length + 1) : size
+        // One backtracking step can scan the whole text.
+        size
+            * (backtracking == nil
+                ? length + 1 : 1 + min(length, CapturingPattern.textLengthMax) / 64)
     }
 
     /// Returns whether the pattern matches any part of `text`.

@@ -14,6 +14,8 @@ public struct AvroSchema: ParsedSchema {
     /// The top-level type.
     public let root: AvroTypeID
     private(set) var types: [AvroType]
+    /// The size in bytes of the schema and its references.
+    let textBytes: Int
 
     public init(
         parsing text: String, references: [ResolvedReference] = [], isNew: Bool = true
@@ -30,20 +32,22 @@ public struct AvroSchema: ParsedSchema {
         let firstOwnType = parser.types.count
         root = try parser.parse(text, isImported: false, validatesNames: isNew)
         types = parser.types
+        textBytes = parsed.reduce(text.utf8.count) { $0 + $1.utf8.count }
         try decodeDefaults(
-            inputBytes: parsed.reduce(text.utf8.count) { $0 + $1.utf8.count },
             validatingFrom: isNew ? firstOwnType : types.count)
     }
 
     /// Decodes the defaults of all fields. A default may contain any record, so all types must be complete.
-    private mutating func decodeDefaults(inputBytes: Int, validatingFrom first: Int)
+    private mutating func decodeDefaults(validatingFrom first: Int)
         throws(SchemaError)
     {
-        var decoder = JSONDecoder(types: types, readsDefaults: true, inputBytes: inputBytes)
+        var decoder = JSONDecoder(
+            types: types, readsDefaults: true, budget: ValueBudget(schemaBytes: textBytes))
         for index in types.indices {
             guard case .record(var fields) = types[index].kind else { continue }
             for (position, field) in fields.enumerated() {
                 guard let json = field.defaultJSON else { continue }
+                try SchemaCancellation.throwIfCancelled()
                 let before = decoder.budget.remaining
                 do {
                     fields[position].defaultValue = try decoder.value(json, as: field.type)
@@ -159,21 +163,10 @@ public struct AvroSchema: ParsedSchema {
     /// Decodes Avro's JSON encoding. A missing field takes its default, and an unknown field is an error.
     public func value(fromJSON json: JSONValue) throws(PayloadError) -> AvroValue {
         var decoder = JSONDecoder(
-            types: types, readsDefaults: false, inputBytes: json.text().utf8.count)
+            types: types, readsDefaults: false,
+            budget: ValueBudget(inputBytes: json.text().utf8.count))
         do {
             return try decoder.value(json, as: root)
-        } catch {
-            throw error.payloadError
-        }
-    }
-
-    /// Decodes a value in the notation of defaults, in which a value of a union does not name its branch.
-    public func value(fromDefault json: JSONValue, as id: AvroTypeID) throws(PayloadError)
-        -> AvroValue
-    {
-        var decoder = JSONDecoder(types: types, readsDefaults: true, inputBytes: 0)
-        do {
-            return try decoder.value(json, as: id)
         } catch {
             throw error.payloadError
         }

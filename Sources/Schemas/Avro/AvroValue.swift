@@ -42,6 +42,13 @@ public enum AvroLimits {
     public static let nameBytesMax = 1_024
     /// The maximum number of aliases of one type or field.
     public static let aliasesMax = 256
+    /// The maximum number of types in a schema and its references. Each alias of a branch of a union also counts as a
+    /// type, because the union has an index of these aliases.
+    public static let typesMax = 250_000
+
+    /// Returns the maximum number of values to which all defaults of a schema of `size` bytes may expand. Clients cache
+    /// many parsed schemas, so this limit is lower than the limit for a record.
+    public static func defaultValuesMax(schemaBytes size: Int) -> Int { 20_000 + size }
 
     /// Returns the maximum number of values in an input of `size` bytes. The length of the input is no limit by
     /// itself, because nulls, empty records and defaults occupy no bytes.
@@ -53,6 +60,8 @@ struct ValueBudget {
     private(set) var remaining: Int
 
     init(inputBytes: Int) { remaining = AvroLimits.valuesMax(inputBytes: inputBytes) }
+
+    init(schemaBytes: Int) { remaining = AvroLimits.defaultValuesMax(schemaBytes: schemaBytes) }
 
     mutating func charge(_ count: Int = 1, depth: Int) throws(ValueError) {
         guard depth <= AvroLimits.valueDepthMax else { throw .tooDeep }

@@ -11,6 +11,10 @@ struct CompatibilityChecker {
     private static let findingsMax = 50
     /// The maximum number of types, fields, aliases and symbols that one check compares.
     private static let comparisonsMax = 2_000_000
+    /// The maximum number of pairs of types that one check keeps in memory.
+    private static let pairsMax = 500_000
+    /// The maximum number of steps in the path of a finding. Two cycles of types can lead to a pair in a million steps.
+    private static let pathStepsMax = 256
 
     /// The way from a pair of types to a pair that it contains.
     private enum Step {
@@ -42,7 +46,9 @@ struct CompatibilityChecker {
 
     consuming func findings() -> [Incompatibility] {
         while current < visits.count, errors.count < Self.findingsMax {
-            guard comparisons <= Self.comparisonsMax else {
+            guard comparisons <= Self.comparisonsMax, visits.count <= Self.pairsMax,
+                !SchemaCancellation.isCancelled
+            else {
                 errors.append(Difference.tooComplex.incompatibility(in: [], at: "", example: nil))
                 break
             }
@@ -131,8 +137,9 @@ struct CompatibilityChecker {
             return
         }
         let chain = Array(
-            sequence(first: visits[current]) { [visits] in $0.parent.map { visits[$0] } })
-        var (fields, path): ([String], String) = ([], "")
+            sequence(first: visits[current]) { [visits] in $0.parent.map { visits[$0] } }.prefix(
+                Self.pathStepsMax))
+        var (fields, path): ([String], String) = ([], chain.last?.parent == nil ? "" : "/...")
         for visit in chain.reversed() {
             switch visit.step {
             case .root, .readerBranch: break

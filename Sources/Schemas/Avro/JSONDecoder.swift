@@ -7,16 +7,17 @@ struct JSONDecoder {
     private let readsDefaults: Bool
     private(set) var budget: ValueBudget
 
-    init(types: [AvroType], readsDefaults: Bool, inputBytes: Int) {
+    init(types: [AvroType], readsDefaults: Bool, budget: ValueBudget) {
         self.types = types
         self.readsDefaults = readsDefaults
-        budget = ValueBudget(inputBytes: inputBytes)
+        self.budget = budget
     }
 
     mutating func value(_ json: JSONValue, as id: AvroTypeID, depth: Int = 0) throws(ValueError)
         -> AvroValue
     {
-        try budget.charge(1 + (json.string?.utf8.count ?? 0) / 8, depth: depth)
+        try budget.charge(
+            1 + ((json.string ?? json.number?.text)?.utf8.count ?? 0) / 8, depth: depth)
         switch (types[id.index].kind, json) {
         case (.union(let branches), _):
             return readsDefaults

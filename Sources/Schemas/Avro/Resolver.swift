@@ -66,6 +66,9 @@ struct Resolver {
         _ values: [AvroValue], _ pair: TypePair, fields: [AvroField], written: [AvroField],
         depth: Int
     ) throws(ValueError) -> AvroValue {
+        if sources[pair] == nil {
+            try budget.charge(fields.reduce(0) { $0 + $1.aliases.count } / 8, depth: depth)
+        }
         let positions = sources[pair] ?? fields.map { rules.source(of: $0, in: pair.writer) }
         sources[pair] = positions
         var resolved: [AvroValue] = []

@@ -11,7 +11,8 @@ struct SampleGenerator {
 
     /// Returns a value of the type, or nil if there is no small one.
     mutating func sample(of id: AvroTypeID, depth: Int = 0) -> AvroValue? {
-        budget -= 1
+        // A union prints the name of its branch, which can be long.
+        budget -= 1 + types[id.index].label.utf8.count / 32
         guard budget > 0, depth < Self.depthMax else { return nil }
         switch types[id.index].kind {
         case .null: return .null
@@ -24,7 +25,9 @@ struct SampleGenerator {
         case .string: return .string("text")
         case .array: return .array([])
         case .map: return .map([])
-        case .enumeration(let symbols): return symbols.isEmpty ? nil : .enumeration(0)
+        case .enumeration(let symbols):
+            budget -= (symbols.first?.utf8.count ?? 0) / 32
+            return symbols.isEmpty ? nil : .enumeration(0)
         case .fixed(let size):
             budget -= size
             return budget > 0 ? .bytes(Array(repeating: UInt8(ascii: "a"), count: size)) : nil
@@ -51,6 +54,7 @@ struct SampleGenerator {
         guard case .record(let fields) = types[id.index].kind else { return nil }
         var values: [AvroValue] = []
         for (position, field) in fields.enumerated() {
+            budget -= field.name.utf8.count / 32
             let value =
                 position == given?.position
                 ? given?.value : sample(of: field.type, depth: depth + 1)

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import SchemaModel
 internal import TextFormats
 
@@ -16,6 +17,10 @@ struct SchemaParser {
     private var definitions: [String: (id: AvroTypeID, json: JSONValue)] = [:]
     private var isImporting = false
     private var validatesNames = false
+    /// The number of aliases in the indexes of all unions.
+    private var indexedAliases = 0
+    /// A namespace is written once but is hashed at each use of a name, so each use is charged.
+    private var normalization = UnicodeNormalizationBudget()
 
     /// Parses one document, which may use the named types of the documents that this parser has already parsed.
     mutating func parse(
@@ -26,6 +31,25 @@ struct SchemaParser {
         return try type(try JSONValue(schemaText: text), namespace: nil)
     }
 
+    /// Throws if the schema has become too large, or if the operation is cancelled.
+    private func checkProgress() throws(SchemaError) {
+        try SchemaCancellation.throwIfCancelled()
+        guard types.count + indexedAliases <= AvroLimits.typesMax else {
+            throw SchemaError(
+                "The schema and its references have more than \(AvroLimits.typesMax) types and aliases in unions."
+            )
+        }
+    }
+
+    /// Accounts for hashing a name.
+    private mutating func charge(name: String) throws(SchemaError) {
+        guard normalization.charge(name) else {
+            throw SchemaError(
+                "The names of the schema have too many combining marks or other non-ASCII characters."
+            )
+        }
+    }
+
     private mutating func add(_ type: AvroType) -> AvroTypeID {
         types.append(type)
         return AvroTypeID(index: types.count - 1)
@@ -34,6 +58,7 @@ struct SchemaParser {
     private mutating func type(_ json: JSONValue, namespace: String?) throws(SchemaError)
         -> AvroTypeID
     {
+        try checkProgress()
         if let branches = json.array { return try union(branches, namespace: namespace) }
         guard let keyword = json.string ?? json["type"]?.string else {
             throw SchemaError(
@@ -64,8 +89,11 @@ struct SchemaParser {
         return add(type)
     }
 
-    private func lookUp(_ text: String, namespace: String?) throws(SchemaError) -> AvroTypeID {
+    private mutating func lookUp(_ text: String, namespace: String?) throws(SchemaError)
+        -> AvroTypeID
+    {
         let fullName = AvroName(text, namespace: namespace).fullName
+        try charge(name: fullName)
         guard let definition = definitions[fullName] ?? definitions[text] else {
             throw SchemaError(
                 "The type \(JSONValue.string(fullName).excerpt) is not defined. "
@@ -96,6 +124,9 @@ struct SchemaParser {
                 throw SchemaError("A union contains the type \(branch.label) twice.")
             }
             guard let name = branch.name else { continue }
+            indexedAliases += branch.aliases.count
+            try checkProgress()
+            for alias in branch.aliases { try charge(name: alias.fullName) }
             let keyword = branch.kind.keyword
             let keys: [AvroType.BranchKey] =
                 [.unqualified(keyword: keyword, name: name.name)]
@@ -113,6 +144,7 @@ struct SchemaParser {
         _ keyword: String, _ json: JSONValue, namespace: String?
     ) throws(SchemaError) -> AvroTypeID {
         let name = try name(in: json, namespace: namespace)
+        try charge(name: name.fullName)
         if let earlier = definitions[name.fullName] {
             // Schemas that are generated separately often repeat a shared type.
             if types[earlier.id.index].isImported, earlier.json == json { return earlier.id }
@@ -227,6 +259,7 @@ struct SchemaParser {
                 "The aliases \(declared.excerpt) must be an array of at most \(AvroLimits.aliasesMax) strings."
             )
         }
+        for alias in aliases { try checkLength(alias) }
         var seen: Set<String> = []
         return aliases.filter { seen.insert($0).inserted }
     }

@@ -31,12 +31,19 @@ public struct ProtobufSchema: ParsedSchema {
 
     public var fullName: String? { file.messages.first?.fullName ?? file.enums.first?.fullName }
 
-    public var canonicalText: String {
-        ProtobufPrinter(types: types, isNormalized: false).text(of: file)
+    public var canonicalText: String { text(isNormalized: false, options: .canonical) }
+
+    public var normalizedText: String { text(isNormalized: true, options: .normalized) }
+
+    public func comparisonText(isNormalized: Bool) -> String {
+        text(isNormalized: isNormalized, options: .comparable)
     }
 
-    public var normalizedText: String {
-        ProtobufPrinter(types: types, isNormalized: true).text(of: file)
+    private func text(isNormalized: Bool, options form: OptionRewriter.Form) -> String {
+        let rewriter = OptionRewriter(
+            form: form, extensionNames: types.extensionNames, scope: file.package)
+        return ProtobufPrinter(types: types, isNormalized: isNormalized, rewriter: rewriter).text(
+            of: file)
     }
 
     public func text(format: String) -> String? {

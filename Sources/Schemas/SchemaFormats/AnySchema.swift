@@ -37,6 +37,10 @@ public enum AnySchema: Sendable {
     public var normalizedText: String { base.normalizedText }
     public var fullName: String? { base.fullName }
 
+    public func comparisonText(isNormalized: Bool) -> String {
+        base.comparisonText(isNormalized: isNormalized)
+    }
+
     public func text(format: String) -> String? { base.text(format: format) }
 
     public func decode(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue {

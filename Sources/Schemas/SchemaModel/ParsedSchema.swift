@@ -2,7 +2,8 @@ public import TextFormats
 
 /// A valid schema with its references resolved. Each `SchemaType` has one conforming type.
 ///
-/// Every operation takes bounded time and memory for any input, and none performs I/O.
+/// Every operation takes bounded time and memory for any input, and none performs I/O. `SchemaCancellation` stops an
+/// operation early.
 ///
 /// A *payload* is the part of a record's key or value that follows the schema ID (see `SchemaFraming`). A Protobuf
 /// payload starts with the message indexes.
@@ -23,6 +24,10 @@ public protocol ParsedSchema: Sendable {
     /// The text that the registry stores if normalization is enabled.
     var normalizedText: String { get }
 
+    /// Returns the text by which a look-up compares this schema with the versions of a subject. Clients may print a
+    /// schema in another way before they look it up, so this text omits differences that have no meaning.
+    func comparisonText(isNormalized: Bool) -> String
+
     /// The name for the record name strategies: the Avro full name, the first Protobuf message or the JSON title.
     var fullName: String? { get }
 
@@ -41,4 +46,10 @@ public protocol ParsedSchema: Sendable {
 
     /// Throws if this schema would reject or misread `payload`, which was written with `writer`.
     func checkReadable(payload: ArraySlice<UInt8>, writer: Self) throws(PayloadError)
+}
+
+extension ParsedSchema {
+    public func comparisonText(isNormalized: Bool) -> String {
+        isNormalized ? normalizedText : canonicalText
+    }
 }

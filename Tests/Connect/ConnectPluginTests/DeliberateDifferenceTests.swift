@@ -41,6 +41,10 @@ import Testing
         let items = [
             (#"{"type":"string","default":"\#(long)"}"#, "null"),
             (
+                #"{"type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"20000"}}"#,
+                "1"
+            ),
+            (
                 #"{"type":"struct","fields":[{"type":"int8","optional":true,"field":"\#(long)"}]}"#,
                 "{}"
             ),
@@ -56,6 +60,12 @@ import Testing
         }
         let nested = SchemaAndValue(nil, .map([MapEntry(long, .map([]))]))
         #expect(throws: ConnectError.self) { try transformed("Flatten$Value", [:], nested) }
+    }
+
+    @Test func `map keys that are NaN are equal, as in Java`() throws {
+        let schema = #"{"type":"map","keys":{"type":"double"},"values":{"type":"int8"}}"#
+        let record = #"{"schema":\#(schema),"payload":[["NaN",1],[0.5,2],["NaN",3]]}"#
+        #expect(try json.decode(Array(record.utf8), topic: "t").value.javaText == "{NaN=3, 0.5=2}")
     }
 
     @Test func `records with the same JSON schema share one instance`() throws {

@@ -1,6 +1,7 @@
 import Bytes
 import HTTPRouting
 import Model
+import Synchronization
 import Testing
 
 @testable import RegistryCore
@@ -55,13 +56,34 @@ struct RegistryStateTests {
         }
         try store.apply(.config(.root, SubjectConfig(level: .fullTransitive)))
         for path in ["/subjects/s", "/compatibility/subjects/s/versions"] {
-            var checks = 0
+            let checks = Atomic(0)
             let decision = try decide("POST", path, #"{"schema":"\"int\""}"#, in: store) {
-                checks += 1
-                return checks == 3
+                checks.add(1, ordering: .relaxed).newValue >= 5
             }
+            // One check ends the request, and one more check discards its result.
+            #expect(checks.load(ordering: .relaxed) <= 7)
             #expect(decision == .failure(RegistryError(.timeout, "The request timed out.")))
         }
+    }
+
+    @Test(arguments: 1...12)
+    func `a look-up succeeds after an earlier look-up was cancelled at any point`(step: Int) throws
+    {
+        func body(_ tags: String) -> String {
+            #"{"schemaType":"PROTOBUF","schema":"message M { option (o) = { \#(tags) }; }"}"#
+        }
+        var store = SchemaStore()
+        if case .write(let records, _) = try decide(
+            "POST", "/subjects/s/versions", body("t: [1]"), in: store)
+        {
+            try store.replay(ReplayableRecord(key: records[0].key, value: records[0].value))
+        }
+        let checks = Atomic(0)
+        _ = try decide("POST", "/subjects/s", body("t: 1"), in: store) {
+            checks.add(1, ordering: .relaxed).newValue >= 2 * step
+        }
+        let decision = try decide("POST", "/subjects/s", body("t: 1"), in: store)
+        #expect("\(decision)".hasPrefix("success"))
     }
 
     @Test func `a list above the size limit is an error that names a limit that fits`() throws {
@@ -141,7 +163,7 @@ struct RegistryStateTests {
 
     private func decide(
         _ method: String, _ target: String, _ body: String, in store: SchemaStore,
-        isCancelled: @escaping () -> Bool = { false }
+        isCancelled: @escaping @Sendable () -> Bool = { false }
     )
         throws -> RegistryDecision
     {

@@ -134,6 +134,7 @@ public struct BigDecimal: Hashable, Sendable {
     public func rescaled(to newScale: Int32) -> BigDecimal? {
         if newScale == scale { return self }
         guard newScale.magnitude <= Self.digitsMax else { return nil }
+        if unscaledInt64 == 0 { return BigDecimal(unscaled: 0, scale: newScale) }
         let (digits, added) = (Array(digits.utf8), Int(newScale) - Int(scale))
         let zero = UInt8(ascii: "0")
         guard digits.count + added <= Self.digitsMax,

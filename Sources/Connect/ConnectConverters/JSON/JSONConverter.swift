@@ -88,7 +88,7 @@ public final class JSONConverter: Converter, HeaderConverter {
 
     public func decode(_ bytes: [UInt8]?, topic: String) throws(ConnectError) -> SchemaAndValue {
         guard let bytes else { return .null }
-        decoder.beginRecord()
+        decoder.beginRecord(size: bytes.count)
         guard schemasEnabled, fixedSchema == nil else {
             let isBlank = fixedSchema == nil && bytes.allSatisfy { $0 <= 0x20 }
             return try decoder.data(from: isBlank ? .null : Self.parse(bytes[...]), fixedSchema)

@@ -7,17 +7,13 @@ final class JSONValueDecoder {
     /// The length limit of a number, which Jackson also has.
     private static let numberLengthMax = 1_000
 
-    /// The limit on what a schema may add to a record, in bytes. Missing fields, field names and defaults repeat for
-    /// each element of an array, so a small record could otherwise exhaust the memory here or in a later converter.
-    private static let expansionMax = 256 << 20
-
     private let replacesNull: Bool
-    private var expansion = 0
+    private var expansion = ExpandedSize(encodedBytes: 0)
 
     init(replacesNull: Bool) { self.replacesNull = replacesNull }
 
     /// Resets the limit on expansion. Call it before each record.
-    func beginRecord() { expansion = 0 }
+    func beginRecord(size: Int) { expansion = ExpandedSize(encodedBytes: size) }
 
     func data(from json: JSONValue, _ schema: Schema?) throws(ConnectError) -> SchemaAndValue {
         guard let schema else { return SchemaAndValue(nil, try schemalessValue(from: json)) }
@@ -42,7 +38,7 @@ final class JSONValueDecoder {
 
     private func value(from json: JSONValue, _ schema: Schema) throws(ConnectError) -> Value {
         if case .null = json {
-            try charge(for: .null, schema)
+            try expansion.add(.null, schema)
             if replacesNull, !schema.defaultValue.isNull { return schema.defaultValue }
             guard schema.isOptional else {
                 throw ConnectError(.data, "A required \(schema) is null or missing.")
@@ -53,6 +49,7 @@ final class JSONValueDecoder {
             guard let value = Self.logicalValue(from: json, type) else {
                 throw Self.mismatch(schema)
             }
+            try expansion.add(value, schema)
             return value
         }
         switch (json, schema.kind) {
@@ -95,7 +92,7 @@ final class JSONValueDecoder {
     private func contents(from members: [JSONValue.Member], _ schema: Schema) throws(ConnectError)
         -> Struct
     {
-        try charge(forFieldsOf: schema)
+        try expansion.add(fieldsOf: schema)
         var ordered = [JSONValue](repeating: .null, count: schema.fields.count)
         for (position, member) in members.enumerated() {
             // Members usually have the order of the fields, which saves the lookup.
@@ -112,46 +109,6 @@ final class JSONValueDecoder {
             }
         }
         return Struct(schema, values: values)
-    }
-
-    private func charge(bytes: Int) throws(ConnectError) {
-        expansion += MemoryLayout<Value>.stride + bytes
-        guard expansion > Self.expansionMax else { return }
-        throw ConnectError(
-            .data,
-            "With its field names and defaults, the record exceeds \(Self.expansionMax) bytes.")
-    }
-
-    private func charge(forFieldsOf schema: Schema) throws(ConnectError) {
-        for field in schema.fields { try charge(bytes: field.name.utf8.count) }
-    }
-
-    /// Charges the size that a value has once defaults have replaced all its nulls.
-    private func charge(for value: Value, _ schema: Schema?) throws(ConnectError) {
-        switch value.isNull ? schema?.defaultValue ?? .null : value {
-        case .string(let text): try charge(bytes: text.utf8.count)
-        case .bytes(let bytes): try charge(bytes: bytes.count)
-        case .decimal(let number):
-            try charge(bytes: number.unscaledInt64 == nil ? BigDecimal.digitsMax : 0)
-        case .array(let elements):
-            try charge(bytes: 0)
-            for element in elements { try charge(for: element, schema?.valueSchema) }
-        case .map(let entries):
-            try charge(bytes: 0)
-            for entry in entries {
-                try charge(for: entry.key, schema?.keySchema)
-                try charge(for: entry.value, schema?.valueSchema)
-            }
-        case .struct(let contents):
-            try charge(bytes: 0)
-            try charge(forFieldsOf: contents.schema)
-            for (field, value) in zip(contents.schema.fields, contents.values) {
-                try charge(for: value, field.schema)
-            }
-        case .null, .boolean, .int8, .int16, .int32, .int64, .float32, .float64, .date, .time,
-            .timestamp:
-            try charge(bytes: 0)
-        }
     }
 
     private static func logicalValue(from json: JSONValue, _ type: LogicalType) -> Value? {

@@ -68,6 +68,24 @@ extension Value {
         }
     }
 
+    /// Appends bytes that are equal for equal keys of a map. A dictionary of `Value`s would take quadratic time for
+    /// keys that are NaN, and for strings with many combining marks.
+    fileprivate func appendIdentity(to bytes: inout [UInt8]) {
+        var (text, children): (String, [Value]) = ("", [])
+        switch self {
+        case .array(let elements): children = elements
+        case .map(let entries): children = entries.flatMap { [$0.key, $0.value] }
+        case .struct(let contents): children = contents.values
+        case .decimal(let number):
+            text = "\(number.scale) \(SharedBytes(number.unscaledBytes).base64)"
+        case .date, .time, .timestamp: text = String(epochMillis ?? 0)
+        case .null, .boolean, .int8, .int16, .int32, .int64, .float32, .float64, .string, .bytes:
+            text = javaText
+        }
+        bytes += "\(typeName) \(children.count) \(text.utf8.count) \(text)".utf8
+        for child in children { child.appendIdentity(to: &bytes) }
+    }
+
     private var nestedText: String {
         guard logicalType == nil, kind == .string || kind == .bytes else { return literalText }
         let escaped = javaText.utf8.flatMap {
@@ -83,16 +101,18 @@ extension [MapEntry] {
         guard count > 1 else { return self }
         // `Identifier` compares bytes, whereas `String` would merge canonically equivalent keys.
         var named = [Identifier: Int](minimumCapacity: count)
-        var others: [Value: Int] = [:]
+        var others: [[UInt8]: Int] = [:]
         var merged: [MapEntry] = []
         merged.reserveCapacity(count)
         for entry in self {
             let name = entry.key.string.map { Identifier($0) }
-            if let index = name.map({ named[$0] }) ?? others[entry.key] {
+            var identity: [UInt8] = []
+            if name == nil { entry.key.appendIdentity(to: &identity) }
+            if let index = name.map({ named[$0] }) ?? others[identity] {
                 merged[index].value = entry.value
                 continue
             }
-            if let name { named[name] = merged.count } else { others[entry.key] = merged.count }
+            if let name { named[name] = merged.count } else { others[identity] = merged.count }
             merged.append(entry)
         }
         return merged

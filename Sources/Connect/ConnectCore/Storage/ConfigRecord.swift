@@ -71,7 +71,7 @@ public enum ConfigRecord: Hashable, Sendable {
     /// Decodes a record. Returns nil if its key is unknown or its value is malformed.
     public init?(_ entry: LogEntry) {
         // An assignment cannot contain a longer name, so such a connector would prevent every rebalance.
-        guard entry.key.count <= Int16.max, let key = entry.key.utf8 else { return nil }
+        guard entry.key.count <= Int16.max, let key = entry.keyText else { return nil }
         let record: ConfigRecord?
         if let bytes = entry.value {
             record = JSONValue(bytes: bytes).flatMap { Self.decode(key, $0) }

@@ -106,7 +106,7 @@ public enum StatusRecord: Hashable, Sendable {
     /// Decodes a record. Returns nil if its key is unknown or its value is malformed.
     public init?(_ entry: LogEntry) {
         let value = entry.value.flatMap(JSONValue.init(bytes:))
-        guard let key = entry.key.utf8, (value == nil) == (entry.value == nil) else { return nil }
+        guard let key = entry.keyText, (value == nil) == (entry.value == nil) else { return nil }
         if let rest = key.removing(prefix: "status-topic-") {
             let topic = String(rest.prefix { $0 != ":" })
             guard let name = String(rest).removing(prefix: topic + ":connector-") else {

@@ -6,6 +6,9 @@ internal import SchemaModel
 
 /// The format of `io.confluent.connect.avro.AvroConverter`.
 struct AvroFormat: ConnectFormat {
+    /// An Avro schema, the reader of its values, which is nil for schemaless data, and the size of that reader.
+    typealias Reader = (avro: AvroSchema, values: AvroReader?, nodeCount: Int)
+
     static var type: SchemaType { .avro }
 
     private static let isEnhanced = AvroOptions.enhancedSupport(default: false)
@@ -45,24 +48,29 @@ struct AvroFormat: ConnectFormat {
         return try mappingPayloadError { () throws(PayloadError) in try schema.payload(for: value) }
     }
 
-    /// Returns the Avro schema and its reader, which is nil for schemaless data.
-    func makeReader(for record: FramedPayload) throws(ConnectError) -> (AvroSchema, AvroReader?) {
+    func makeReader(for record: FramedPayload) throws(ConnectError) -> Reader {
         guard case .avro(let schema) = record.schema else {
             throw ConnectError(expected: .avro, found: record.schema)
         }
-        guard schema.fullName != AvroOptions.anything else { return (schema, nil) }
+        guard schema.fullName != AvroOptions.anything else { return (schema, nil, 0) }
         var builder = AvroReaderBuilder(schema, options: options)
-        return (schema, try builder.reader(for: schema.root))
+        let reader = try builder.reader(for: schema.root)
+        return (schema, reader, builder.expansion.nodes)
     }
 
-    func read(_ payload: ArraySlice<UInt8>, with reader: (AvroSchema, AvroReader?))
+    func nodeCount(of reader: Reader) -> Int { reader.nodeCount }
+
+    func read(_ payload: ArraySlice<UInt8>, with reader: Reader)
         throws(ConnectError) -> SchemaAndValue
     {
         let value = try mappingPayloadError { () throws(PayloadError) in
-            try reader.0.value(fromPayload: payload)
+            try reader.avro.value(fromPayload: payload)
         }
-        return SchemaAndValue(
-            reader.1?.schema, try reader.1?.value(value) ?? AvroReader.schemaless(value))
+        guard let values = reader.values else {
+            return SchemaAndValue(nil, AvroReader.schemaless(value))
+        }
+        var expansion = ValueExpansion(payloadSize: payload.count)
+        return SchemaAndValue(values.schema, try values.value(value, &expansion))
     }
 }
 

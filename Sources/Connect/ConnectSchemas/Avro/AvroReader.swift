@@ -1,5 +1,6 @@
 internal import Avro
 internal import ConnectAPI
+internal import ConnectConverters
 internal import SchemaModel
 internal import TextFormats
 
@@ -20,35 +21,43 @@ struct AvroReader {
     var schema: Schema
     let shape: Shape
 
-    func value(_ value: AvroValue) throws(ConnectError) -> Value {
+    func value(_ value: AvroValue, _ expansion: inout ValueExpansion) throws(ConnectError) -> Value
+    {
         switch (shape, value) {
         case (.union(let positions, let fields), .union(let branch, let inner)):
             guard let position = positions[branch] else { return .null }
+            // The struct of a union has a field for every branch.
+            try expansion.add(fields.count)
             var union = Struct(schema)
-            union.values[position] = try fields[position].value(inner)
+            union.values[position] = try fields[position].value(inner, &expansion)
             return .struct(union)
-        case (_, .union(_, let inner)): return try self.value(inner)
+        case (_, .union(_, let inner)): return try self.value(inner, &expansion)
         case (.symbols(let symbols), .enumeration(let symbol)): return .string(symbols[symbol])
         case (.elements(let reader), .array(let elements)):
-            return .array(try elements.map(reader.value))
+            return .array(
+                try elements.map { element throws(ConnectError) in
+                    try reader.value(element, &expansion)
+                })
         case (.elements(let reader), .map(let entries)):
             return .map(
                 try entries.map { entry throws(ConnectError) in
-                    MapEntry(entry.key, try reader.value(entry.value))
-                }.distinct)
+                    MapEntry(entry.key, try reader.value(entry.value, &expansion))
+                }.mergingDuplicateKeys())
         case (.entries(let keys, let values), .array(let elements)):
             var entries: [MapEntry] = []
             for case .record(let pair) in elements {
                 entries.append(
-                    MapEntry(key: try keys.value(pair[0]), value: try values.value(pair[1])))
+                    MapEntry(
+                        key: try keys.value(pair[0], &expansion),
+                        value: try values.value(pair[1], &expansion)))
             }
-            return .map(entries.distinct)
+            return .map(entries.mergingDuplicateKeys())
         case (.fields(let readers), .record(let values)):
             return .struct(
                 Struct(
                     schema,
                     values: try readers.indices.map { index throws(ConnectError) in
-                        try readers[index].value(values[index])
+                        try readers[index].value(values[index], &expansion)
                     }))
         default:
             guard let scalar = Self.scalar(value, as: schema) else {
@@ -87,7 +96,7 @@ struct AvroReader {
             for case .record(let pair) in elements where pair.count == 2 {
                 entries.append(MapEntry(key: schemaless(pair[0]), value: schemaless(pair[1])))
             }
-            return .map(entries.distinct)
+            return .map(entries.mergingDuplicateKeys())
         }
         return .null
     }
@@ -97,11 +106,16 @@ struct AvroReader {
 struct AvroReaderBuilder {
     private let avro: AvroSchema
     private let options: AvroOptions
-    private var expansion = SchemaExpansion()
+    private(set) var expansion = SchemaExpansion()
+    private var defaultExpansion = ValueExpansion(payloadSize: 0)
+    private var defaultDecoder: AvroDefaultDecoder
+    /// The decoded `connect.default` of each type. A type is converted once for each of its uses.
+    private var connectDefaults: [AvroTypeID: AvroValue] = [:]
 
     init(_ avro: AvroSchema, options: AvroOptions) {
         self.avro = avro
         self.options = options
+        defaultDecoder = AvroDefaultDecoder(avro)
     }
 
     /// - Parameter fieldDefault: The default of the field that has this type.
@@ -132,9 +146,7 @@ struct AvroReaderBuilder {
         }
         var defaultValue = fieldDefault
         if let json = annotations["connect.default"] {
-            defaultValue = try mappingPayloadError { () throws(PayloadError) in
-                try avro.value(fromDefault: json, as: id)
-            }
+            defaultValue = try connectDefault(json, of: id)
         } else if fieldDefault != nil, options.writesMetadata {
             builder.setParameter(AvroOptions.fieldDefault, "true")
         }
@@ -142,10 +154,21 @@ struct AvroReaderBuilder {
         // A struct contains its schema, so it cannot be the default of that schema.
         if let defaultValue, builder.kind != .struct {
             try expansion.visit(depth: depth, cost: defaultValue.weight / 16)
-            builder.defaultValue = try reader.value(defaultValue)
+            builder.defaultValue = try reader.value(defaultValue, &defaultExpansion)
             reader.schema = builder.build()
         }
         return reader
+    }
+
+    private mutating func connectDefault(_ json: JSONValue, of id: AvroTypeID) throws(ConnectError)
+        -> AvroValue
+    {
+        if let known = connectDefaults[id] { return known }
+        let value = try mappingPayloadError { () throws(PayloadError) in
+            try defaultDecoder.value(json, as: id)
+        }
+        connectDefaults[id] = value
+        return value
     }
 
     private mutating func structure(of type: AvroType, depth: Int) throws(ConnectError) -> (
@@ -161,7 +184,8 @@ struct AvroReaderBuilder {
         case .int, .long: return (Self.integer(type), .scalar)
         case .bytes, .fixed: return (Self.bytes(type), .scalar)
         case .enumeration(let symbols):
-            try expansion.visit(depth: depth, cost: symbols.count)
+            try expansion.visit(
+                depth: depth, cost: symbols.reduce(0) { $0 + 1 + $1.utf8.count / 128 })
             return (enumeration(type, symbols: symbols), .symbols(symbols))
         case .map(let values):
             let values = try reader(for: values, depth: depth)

@@ -172,8 +172,11 @@ struct AvroSchemaWriter {
         } else {
             members.add("doc", text: schema.parameter(AvroOptions.recordDoc))
             var fields: [JSONValue] = []
+            let parameters = Dictionary(schema.parameters.map { ($0.name, $0.value) }) { first, _ in
+                first
+            }
             for own in schema.fields {
-                let doc = schema.parameter(AvroOptions.fieldDocPrefix + own.name)
+                let doc = parameters[AvroOptions.fieldDocPrefix + own.name]
                 fields.append(try field(own.name, own.schema, doc: doc, namespace: namespace))
             }
             members.add("fields", .array(fields))
@@ -263,7 +266,10 @@ struct AvroSchemaWriter {
             return .string(String(String.UnicodeScalarView(bytes.map { Unicode.Scalar($0) })))
         case .decimal(let number):
             let size = schema?.parameter(AvroOptions.fixedSize).flatMap { Int32($0) }
-            return json(.bytes(number.unscaledBytes(paddedTo: Int(size ?? 0))), schema)
+            return json(
+                .bytes(
+                    number.unscaledBytes(paddedTo: min(Int(size ?? 0), BigDecimal.paddedBytesMax))),
+                schema)
         case .array(let elements): return .array(elements.map { json($0, schema?.valueSchema) })
         case .map(let entries) where schema.map(options.hasStringKeys) == true:
             return .object(
@@ -293,6 +299,9 @@ struct AvroSchemaWriter {
 }
 
 extension BigDecimal {
+    /// The size limit of a fixed type for decimals, which holds over 1,200 digits. Each value is padded to that size.
+    static let paddedBytesMax = 512
+
     /// Returns the two's complement of the unscaled value, sign-extended to at least `size` bytes.
     func unscaledBytes(paddedTo size: Int) -> [UInt8] {
         let bytes = unscaledBytes

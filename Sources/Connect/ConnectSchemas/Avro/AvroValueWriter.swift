@@ -6,6 +6,13 @@ internal import ConnectAPI
 struct AvroValueWriter {
     let schema: AvroSchema
     let options: AvroOptions
+    /// The number of `Anything` records around the current value. A registered schema with that name can contain itself
+    /// in a field that is not optional, so the nesting of the value does not bound the recursion.
+    private var anythingDepth = 0
+
+    init(schema: AvroSchema, options: AvroOptions) {
+        (self.schema, self.options) = (schema, options)
+    }
 
     func value(_ value: Value, _ source: Schema?, as id: AvroTypeID) throws(ConnectError)
         -> AvroValue
@@ -98,9 +105,15 @@ struct AvroValueWriter {
         guard value.kind != .struct, value.logicalType == nil else {
             throw ConnectError(value, isNot: "schemaless data")
         }
+        guard anythingDepth < AvroLimits.valueDepthMax else {
+            throw ConnectError(
+                .data, "The value is nested more than \(AvroLimits.valueDepthMax) levels deep.")
+        }
+        var inner = self
+        inner.anythingDepth += 1
         return .record(
             try fields.map { field throws(ConnectError) in
-                try self.value(field.name == name ? value : .null, nil, as: field.type)
+                try inner.value(field.name == name ? value : .null, nil, as: field.type)
             })
     }
 
@@ -123,10 +136,10 @@ struct AvroValueWriter {
         }
     }
 
-    /// Returns nil if the number would need rounding to have the scale of the type, or if no decimal is as
-    /// large as the fixed type.
+    /// Returns nil if the number would need rounding to have the scale of the type, or if the fixed type is larger
+    /// than `BigDecimal.paddedBytesMax`.
     private func decimal(_ number: BigDecimal, as id: AvroTypeID, size: Int) -> AvroValue? {
-        guard size <= BigDecimal.digitsMax else { return nil }
+        guard size <= BigDecimal.paddedBytesMax else { return nil }
         var scale = number.scale
         if case .decimal(_, let declared) = schema[id].logicalType { scale = Int32(declared) }
         return number.rescaled(to: scale).map { .bytes($0.unscaledBytes(paddedTo: size)) }

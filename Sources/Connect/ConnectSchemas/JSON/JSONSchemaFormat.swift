@@ -8,6 +8,9 @@ internal import TextFormats
 
 /// The format of `io.confluent.connect.json.JsonSchemaConverter`.
 struct JSONSchemaFormat: ConnectFormat {
+    /// A JSON schema, the reader of its instances, and the size of that reader.
+    typealias Reader = (json: JSONSchema, values: JSONSchemaReader, nodeCount: Int)
+
     static var type: SchemaType { .json }
 
     private static let decimalFormat = ConfigKey<JSONConverter.DecimalFormat>.choice(
@@ -66,9 +69,7 @@ struct JSONSchemaFormat: ConnectFormat {
         return Array(json.text().utf8)
     }
 
-    func makeReader(for record: FramedPayload) throws(ConnectError) -> (
-        JSONSchema, JSONSchemaReader
-    ) {
+    func makeReader(for record: FramedPayload) throws(ConnectError) -> Reader {
         guard case .json(let schema) = record.schema else {
             throw ConnectError(expected: .json, found: record.schema)
         }
@@ -83,21 +84,25 @@ struct JSONSchemaFormat: ConnectFormat {
         }
         var builder = JSONSchemaReaderBuilder(
             documents: documents, makesNonRequiredOptional: makesNonRequiredOptional)
-        return (
-            schema, try builder.reader(for: .init(json: schema.document, document: schema.document))
-        )
+        let reader = try builder.reader(
+            for: .init(json: schema.document, document: schema.document))
+        return (schema, reader, builder.expansion.nodes)
     }
 
-    func read(_ payload: ArraySlice<UInt8>, with reader: (JSONSchema, JSONSchemaReader))
+    func nodeCount(of reader: Reader) -> Int { reader.nodeCount }
+
+    func read(_ payload: ArraySlice<UInt8>, with reader: Reader)
         throws(ConnectError) -> SchemaAndValue
     {
         let json = try mappingPayloadError { () throws(PayloadError) in
-            let json = try reader.0.decode(payload: payload)
-            if validates { try reader.0.validate(json) }
+            let json = try reader.json.decode(payload: payload)
+            if validates { try reader.json.validate(json) }
             return json
         }
-        if case .text = reader.1.shape { return try schemaless.decode(Array(payload), topic: "") }
+        if case .text = reader.values.shape {
+            return try schemaless.decode(Array(payload), topic: "")
+        }
         var expansion = ValueExpansion(payloadSize: payload.count)
-        return SchemaAndValue(reader.1.schema, try reader.1.value(json, &expansion))
+        return SchemaAndValue(reader.values.schema, try reader.values.value(json, &expansion))
     }
 }

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ConnectAPI
+internal import ConnectConverters
 internal import TextFormats
 
 /// The Connect schema of one JSON Schema, and the means of converting its instances.
@@ -39,17 +40,20 @@ struct JSONSchemaReader {
             return .map(
                 values.compactMap(\.struct).map {
                     MapEntry(key: $0["key"] ?? .null, value: $0["value"] ?? .null)
-                }.distinct)
+                }.mergingDuplicateKeys())
         case (.elements(let reader), .object(let members)) where schema.kind == .map:
             var entries: [MapEntry] = []
             for member in members {
                 entries.append(MapEntry(member.name, try reader.value(member.value, &expansion)))
             }
-            return .map(entries.distinct)
+            return .map(entries.mergingDuplicateKeys())
         case (.properties(let readers), .object(let members)):
             return try properties(members, readers, &expansion)
         case (.union(let readers), _):
-            try expansion.add(readers.count * (1 + (json.members?.count ?? 0)))
+            // Each branch examines the text or the member names of the value.
+            let names = json.members?.reduce(0) { $0 + 1 + $1.name.utf8.count / 64 } ?? 0
+            let length = (json.string ?? json.number?.text)?.utf8.count ?? 0
+            try expansion.add(readers.count * (1 + names + length / 64))
             let scores = readers.map { $0.score(json) }
             guard let best = scores.max(), best > 0, let branch = scores.firstIndex(of: best) else {
                 break
@@ -57,6 +61,9 @@ struct JSONSchemaReader {
             var union = Struct(schema)
             union.values[branch] = try readers[branch].value(json, &expansion)
             return .struct(union)
+        case (_, .number(let number)) where decimalScale != nil:
+            guard let scale = decimalScale, let decimal = BigDecimal(number.text) else { break }
+            return try expansion.rescaled(decimal, to: scale)
         default: if let value = scalar(json) { return value }
         }
         throw ConnectError(.data, "The JSON value does not match the schema \(schema).")
@@ -88,8 +95,13 @@ struct JSONSchemaReader {
         case (.elements, .array): schema.kind == .array ? 2 : 0
         case (.entries, .array): 2
         case (.text, _), (.union, _): 1
+        case (_, .number) where decimalScale != nil: 2
         default: scalar(json) == nil ? 0 : 2
         }
+    }
+
+    private var decimalScale: Int32? {
+        if case .decimal(let scale) = schema.logicalType { scale } else { nil }
     }
 
     private func scalar(_ json: JSONValue) -> Value? {
@@ -104,11 +116,8 @@ struct JSONSchemaReader {
             return Double(text).flatMap { $0.isFinite ? nil : .float64($0) }
         case (.bytes, .string(let text)):
             guard let bytes = SharedBytes(base64: text)?.array else { return nil }
-            guard case .decimal(let scale) = schema.logicalType else { return .bytes(bytes) }
+            guard let scale = decimalScale else { return .bytes(bytes) }
             return BigDecimal(unscaledBytes: bytes, scale: scale).map(Value.decimal)
-        case (.bytes, .number(let number)):
-            guard case .decimal(let scale) = schema.logicalType else { return nil }
-            return BigDecimal(number.text).map { .decimal($0.rescaled(to: scale) ?? $0) }
         case (_, .number(let number)):
             return (Int64(number.text) ?? number.int64).flatMap { Value(integer: $0, as: schema) }
         default: return nil

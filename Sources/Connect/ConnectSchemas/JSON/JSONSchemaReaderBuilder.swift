@@ -1,3 +1,4 @@
+internal import Bytes
 internal import ConnectAPI
 internal import HTTPRouting
 internal import TextFormats
@@ -20,7 +21,9 @@ struct JSONSchemaReaderBuilder {
     /// The same documents, for a `$ref` that is relative to another address than the name of its reference.
     private let documentsByFileName: [Substring: JSONValue]
     private let makesNonRequiredOptional: Bool
-    private var expansion = SchemaExpansion()
+    private(set) var expansion = SchemaExpansion()
+    private var defaultExpansion = ValueExpansion(payloadSize: 0)
+    private var normalization = UnicodeNormalizationBudget()
 
     init(documents: [String: JSONValue], makesNonRequiredOptional: Bool) {
         self.documents = documents
@@ -35,7 +38,9 @@ struct JSONSchemaReaderBuilder {
     {
         let node = try resolve(node, depth: depth)
         var (branches, isOptional) = (Self.branches(of: node.json), isOptional)
-        let weights = ["connect.parameters", "default", "enum"].map { node.json[$0]?.weight ?? 0 }
+        let weights = ["connect.parameters", "default", "enum", "const", "title"].map {
+            node.json[$0]?.weight ?? 0
+        }
         try expansion.visit(depth: depth, cost: branches.count + weights.reduce(0, +) / 4)
         if branches.contains(where: { $0["type"] == .string("null") }) {
             isOptional = true
@@ -55,9 +60,8 @@ struct JSONSchemaReaderBuilder {
         builder.apply(annotations: node.json)
         var reader = JSONSchemaReader(schema: builder.build(), shape: shape)
         if let json = node.json["default"], builder.kind.isPrimitive {
-            var values = ValueExpansion(payloadSize: 0)
             do {
-                builder.defaultValue = try reader.value(json, &values)
+                builder.defaultValue = try reader.value(json, &defaultExpansion)
                 reader.schema = builder.build()
             } catch {
                 // JSON Schema does not require a default to be valid, so an invalid one is ignored.
@@ -92,6 +96,9 @@ struct JSONSchemaReaderBuilder {
         let document =
             name.isEmpty ? node.document : documents[name] ?? documentsByFileName[name.fileName]
         let pointer = PercentEncoding.decode(reference.dropFirst(name.count + 1).utf8) ?? ""
+        guard normalization.charge(pointer) else {
+            throw ConnectError(.data, "The references of the schema have too many combining marks.")
+        }
         var target = document
         for token in pointer.split(separator: "/") {
             try expansion.visit(depth: depth, cost: 1 + (target?.members?.count ?? 0) / 256)
@@ -201,7 +208,11 @@ struct JSONSchemaReaderBuilder {
         let (own, names) = (
             node.json["properties"]?.members ?? [], node.json["required"]?.array ?? []
         )
-        try expansion.visit(depth: depth, cost: (own.count + names.count) / 4)
+        let propertyCost = own.reduce(0) {
+            $0 + 1 + $1.name.utf8.count / 64 + ($1.value.members?.count ?? 0) / 16
+        }
+        try expansion.visit(
+            depth: depth, cost: (propertyCost + names.reduce(0) { $0 + $1.weight }) / 4)
         properties += own.map { ($0.name, node.child($0.value)) }
         required.formUnion(names.compactMap(\.string))
     }

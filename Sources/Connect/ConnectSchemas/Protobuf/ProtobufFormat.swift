@@ -65,6 +65,8 @@ struct ProtobufFormat: ConnectFormat {
         return Reader(file, options: options)
     }
 
+    func nodeCount(of reader: Reader) -> Int { reader.builder.expansion.nodes }
+
     func read(_ payload: ArraySlice<UInt8>, with reader: Reader) throws(ConnectError)
         -> SchemaAndValue
     {

@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectConverters
 internal import Protobuf
 internal import TextFormats
 
@@ -34,7 +35,7 @@ struct ProtobufReader {
         switch shape {
         case .scalar: converted = scalar(value)
         case .wrapper(let kind): converted = scalar(value.fields[1] ?? .zero(of: kind))
-        case .logical: converted = logical(value.fields)
+        case .logical: converted = try logical(value.fields, &expansion)
         case .enumeration(let type):
             // Java's library names an unknown constant in this way.
             let number = Int32(clamping: Self.integer(value))
@@ -47,7 +48,7 @@ struct ProtobufReader {
             return .map(
                 elements.compactMap(\.struct).map {
                     MapEntry(key: $0.values[0], value: $0.values[1])
-                }.distinct)
+                }.mergingDuplicateKeys())
         case .members(let members):
             try expansion.add(members.count)
             var values: [Value] = []
@@ -96,7 +97,9 @@ struct ProtobufReader {
         return 0
     }
 
-    private func logical(_ fields: ProtobufValue.Fields) -> Value? {
+    private func logical(_ fields: ProtobufValue.Fields, _ expansion: inout ValueExpansion)
+        throws(ConnectError) -> Value?
+    {
         // The wide type prevents an overflow, whatever the fields contain.
         let parts = (1...4).map { Int128(Self.integer(fields[$0])) }
         switch schema.logicalType {
@@ -105,8 +108,9 @@ struct ProtobufReader {
             let number = Int32(exactly: parts[2]).flatMap {
                 BigDecimal(unscaledBytes: bytes.isEmpty ? [0] : bytes, scale: $0)
             }
+            guard let number else { return nil }
             // Without the option that states it, the schema's scale is only a placeholder.
-            return number.map { .decimal($0.rescaled(to: scale) ?? $0) }
+            return try expansion.rescaled(number, to: scale)
         case .date:
             guard let year = Int32(exactly: parts[0]), (0...12).contains(parts[1]),
                 (0...31).contains(parts[2])
@@ -130,7 +134,7 @@ struct ProtobufReaderBuilder {
 
     private let types: ProtobufTypes
     private let options: ProtobufOptions
-    private var expansion = SchemaExpansion()
+    private(set) var expansion = SchemaExpansion()
 
     init(types: ProtobufTypes, options: ProtobufOptions) {
         self.types = types

@@ -14,6 +14,9 @@ struct ProtobufSchemaWriter {
         var lastNumber = 0
     }
 
+    /// The length limit of a name in a Protobuf schema. It ends the search for an unused name.
+    private static let nameBytesMax = 512
+
     private let options: ProtobufOptions
     private var imports: Set<String> = []
     private var unnamedCount = 0
@@ -127,7 +130,15 @@ struct ProtobufSchemaWriter {
         }
         if let name = scope.typeNames[essence] { return name }
         var name = name(of: schema) + (schema.kind == .map ? "Entry" : "")
-        while !scope.names.insert(name).inserted { name += "Message" }
+        while !scope.names.insert(name).inserted {
+            name += "Message"
+            guard name.utf8.count <= Self.nameBytesMax else {
+                throw ConnectError(
+                    .data,
+                    "A struct has too many fields whose different schemas have the same name.",
+                    remedy: "Give these schemas distinct names.")
+            }
+        }
         scope.typeNames[essence] = name
         scope.declarations.append(try declaration(name, of: schema))
         return name

@@ -35,7 +35,9 @@ struct ProtobufValueWriter {
                 2: .int((rest < 0 ? rest + 1_000 : rest) * 1_000_000),
             ]
         default:
-            guard ProtobufOptions.isWrapper(message.fullName), let field = message.field(number: 1)
+            // A registered schema can declare a message with a wrapper's name that contains itself.
+            guard ProtobufOptions.isWrapper(message.fullName), let field = message.field(number: 1),
+                types.message(of: field) == nil
             else {
                 throw ConnectError(value, isNot: "the message \(message.fullName)")
             }

@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectConverters
 internal import RegistryClient
 internal import SchemaFormats
 internal import SchemaModel
@@ -15,6 +16,8 @@ protocol ConnectFormat {
     /// Returns the payload for a value that is not null.
     func payload(for data: SchemaAndValue, writer: WriterSchema) throws(ConnectError) -> [UInt8]
     func makeReader(for record: FramedPayload) throws(ConnectError) -> Reader
+    /// Returns the size of a reader's Connect schemas, as `SchemaExpansion` counts it. `read` may increase it.
+    func nodeCount(of reader: Reader) -> Int
     func read(_ payload: ArraySlice<UInt8>, with reader: Reader) throws(ConnectError)
         -> SchemaAndValue
 }
@@ -26,6 +29,9 @@ final class RegistryConverter<Format: ConnectFormat>: Converter {
         let subject: String
     }
 
+    /// The limit on the total size of the cached readers. A schema of 1 KB can expand to 100,000 nodes.
+    private static var cachedNodesMax: Int { 250_000 }
+
     private let format: Format
     private let isKey: Bool
     private let client: SchemaRegistryClient
@@ -35,6 +41,7 @@ final class RegistryConverter<Format: ConnectFormat>: Converter {
     private var schemaless: LocalSchema?
     /// The readers, and the failures to derive one, so that each record does not repeat that work.
     private var readers: [ReaderKey: Result<Format.Reader, ConnectError>] = [:]
+    private var cachedNodes = 0
 
     init(_ format: Format, config: Config, isKey: Bool) throws(ConnectError) {
         self.format = format
@@ -81,11 +88,26 @@ final class RegistryConverter<Format: ConnectFormat>: Converter {
             throw ConnectError(error)
         }
         let key = ReaderKey(identifier: record.identifier, subject: record.subject)
-        if let reader = readers[key] { return try format.read(record.payload, with: reader.get()) }
-        let reader = Result { () throws(ConnectError) in try format.makeReader(for: record) }
-        if readers.count >= cacheSize { readers.removeAll() }
-        readers[key] = reader
-        return try format.read(record.payload, with: reader.get())
+        let reader = try cachedReader(for: record, key: key)
+        let nodes = format.nodeCount(of: reader)
+        defer { cachedNodes += format.nodeCount(of: reader) - nodes }
+        let data = try format.read(record.payload, with: reader)
+        var size = ExpandedSize(encodedBytes: bytes.count)
+        try size.add(data.value, data.schema)
+        return data
+    }
+
+    private func cachedReader(for record: FramedPayload, key: ReaderKey) throws(ConnectError)
+        -> Format.Reader
+    {
+        if cachedNodes > Self.cachedNodesMax { (readers, cachedNodes) = ([:], 0) }
+        if let cached = readers[key] { return try cached.get() }
+        if readers.count >= cacheSize { (readers, cachedNodes) = ([:], 0) }
+        let result = Result { () throws(ConnectError) in try format.makeReader(for: record) }
+        readers[key] = result
+        let reader = try result.get()
+        cachedNodes += format.nodeCount(of: reader)
+        return reader
     }
 
     private func localSchema(for schema: Schema?) throws(ConnectError) -> LocalSchema {

@@ -6,7 +6,8 @@ struct SchemaExpansion {
     private static let depthMax = 64
     private static let nodesMax = 100_000
 
-    private var nodes = 0
+    /// The number of nodes so far, which also measures the memory that the schema occupies.
+    private(set) var nodes = 0
 
     mutating func visit(depth: Int, cost: Int = 1) throws(ConnectError) {
         nodes += cost
@@ -30,6 +31,14 @@ struct ValueExpansion {
         guard remaining >= 0 else {
             throw ConnectError(.data, "The record expands to too many values for its size.")
         }
+    }
+
+    /// Returns a decimal with the scale of its schema, or unchanged if that needs rounding. A large scale turns a
+    /// short number into many digits, and converting them takes quadratic time.
+    mutating func rescaled(_ number: BigDecimal, to scale: Int32) throws(ConnectError) -> Value {
+        let added = min(max(Int(scale) - Int(number.scale), 0), BigDecimal.digitsMax)
+        try add(added / 32 + added * added / 4_096)
+        return .decimal(number.rescaled(to: scale) ?? number)
     }
 }
 
@@ -77,22 +86,6 @@ extension Value {
             }
         guard let value else { return nil }
         self = value
-    }
-}
-
-extension [MapEntry] {
-    /// The entries with distinct keys, as `Value.map` requires. The last value of a key takes its first position.
-    var distinct: [MapEntry] {
-        var (entries, positions): ([MapEntry], [Value: Int]) = ([], [:])
-        for entry in self {
-            if let position = positions[entry.key] {
-                entries[position] = entry
-            } else {
-                positions[entry.key] = entries.count
-                entries.append(entry)
-            }
-        }
-        return entries
     }
 }
 

@@ -74,7 +74,7 @@ enum RecordFormat {
 
     /// Returns the indented form of a JSON object or array, or nil for any other text. Numbers keep all their digits.
     static func indentedContainer(_ text: String) -> String? {
-        guard let first = text.first(where: { !$0.isWhitespace }), first == "{" || first == "["
+        guard let first = text.utf8.first(where: { $0 > 0x20 }), "{[".utf8.contains(first)
         else {
             return nil
         }

@@ -48,6 +48,14 @@ struct Differences {
 
     var isCompatible: Bool { errors.isEmpty }
 
+    /// An estimate of the memory in bytes that the differences occupy.
+    var size: Int {
+        (errors + warnings).reduce(0) {
+            $0 + MemoryLayout<Difference>.stride + $1.problem.utf8.count + 32
+                * $1.reversedPath.count
+        }
+    }
+
     mutating func add(
         _ kind: String, at keyword: String? = nil, _ problem: String, fix: String,
         severity: Incompatibility.Severity = .error

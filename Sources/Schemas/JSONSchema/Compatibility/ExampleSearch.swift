@@ -10,6 +10,8 @@ internal import TextFormats
 struct ExampleSearch {
     private static let lengthMax = 300
     private static let branchesMax = 8
+    /// The maximum number of a subschema's `examples` that are tried.
+    private static let examplesMax = 20
     private static let generic: [JSONValue] = [
         .string("example"), .number(JSONNumber(1)), .bool(true), .null, .array([]), .object([]),
     ]
@@ -17,7 +19,8 @@ struct ExampleSearch {
     private let schemas: SchemaPair
     private var writer: Validator
     private var reader: Validator
-    private var samples: [NodeID: JSONValue?] = [:]
+    /// The sample of each subschema and its size in bytes, or nil if the subschema has none.
+    private var samples: [NodeID: (value: JSONValue, size: Int)?] = [:]
 
     init(_ schemas: SchemaPair) {
         self.schemas = schemas
@@ -58,14 +61,19 @@ struct ExampleSearch {
     /// Returns a small value that a subschema of the writer accepts.
     private mutating func sample(_ id: NodeID?, depth: Int) throws(PayloadError) -> JSONValue? {
         let id = id ?? SchemaGraph.anything
-        if let known = samples[id] { return known }
+        if let known = samples[id] {
+            // Each use adds the sample's size to the record that contains it.
+            try writer.spend((known?.size ?? 0) / 64)
+            return known?.value
+        }
         guard depth < 12 else { return nil }
         samples[id] = .some(nil)
         for value in try candidates(id, near: nil, depth: depth + 1)
         where try writer.validate(value, against: id) == nil {
             // Samples contain samples, so without this limit their size could grow exponentially.
-            guard try writer.key(of: value).bytes.count < 4_096 else { continue }
-            samples[id] = value
+            let size = try writer.key(of: value).bytes.count
+            guard size < 4_096 else { continue }
+            samples[id] = (value, size)
             return value
         }
         return nil
@@ -78,7 +86,8 @@ struct ExampleSearch {
         try writer.spend(50)
         let node = schemas.writer.nodes[id].keywords
         if let allowed = node.allowedValues.first { return allowed.values }
-        var values = node.examples + (node.defaultValue.map { [$0] } ?? [])
+        var values =
+            Array(node.examples.prefix(Self.examplesMax)) + (node.defaultValue.map { [$0] } ?? [])
         var parts: [JSONValue] = []
         for part in (node.references.map(\.target) + (node.allOf ?? [])).prefix(Self.branchesMax) {
             if let value = try sample(part, depth: depth) { parts.append(value) }
@@ -140,11 +149,9 @@ struct ExampleSearch {
     }
 
     private static func numbers(near keywords: [NumberKeywords]) -> [JSONValue] {
-        let bounds = keywords.flatMap {
-            [$0.minimum, $0.maximum, $0.exclusiveMinimum, $0.exclusiveMaximum, $0.multipleOf]
-        }
+        let bounds = keywords.flatMap(\.bounds)
         let step = keywords.first?.multipleOf?.written.double ?? 1
-        let numbers = ([1] + bounds.compactMap { $0?.written.double }).flatMap { bound in
+        let numbers = ([1] + bounds.compactMap(\.written.double)).flatMap { bound in
             [0, 1, -1, 0.5, -0.5].map { ((bound / step).rounded() + $0) * step } + [bound]
         }
         return numbers.compactMap { Int64(exactly: $0).map { JSONNumber($0) } ?? JSONNumber($0) }
@@ -169,7 +176,8 @@ struct ExampleSearch {
     private mutating func objects(_ object: ObjectKeywords, near limits: Keywords?, depth: Int)
         throws(PayloadError) -> [JSONValue]
     {
-        try writer.spend(object.required.count)
+        // Each of the candidates below has a copy of the required members.
+        try writer.spend(object.required.reduce(0) { $0 + 8 + $1.utf8.count / 64 })
         let extra: [Identifier] =
             (0..<min(max(object.minProperties ?? 0, (limits?.object?.maxProperties ?? 0)), 20) + 1)
             .map {

@@ -17,8 +17,8 @@ extension SchemaComparison {
     mutating func compare(_ old: ObjectKeywords, _ new: ObjectKeywords, _ found: inout Differences)
         throws(PayloadError)
     {
-        try validator.spend(
-            old.required.count + new.required.count + old.properties.count + new.properties.count)
+        try spend(
+            hashing: old.required + new.required + (old.properties + new.properties).map(\.name))
         let newlyRequired = Set(new.required).subtracting(old.required)
         for (name, node) in old.properties {
             if let other = new.propertiesByName[name] {
@@ -108,6 +108,11 @@ extension SchemaComparison {
         }
     }
 
+    private mutating func spend(hashing names: [Identifier]) throws(PayloadError) {
+        try validator.spend(
+            names.reduce(0) { $0 + 1 + $1.utf8.count / Validator.instructionsPerStep })
+    }
+
     private func hasDefault(_ node: NodeID, _ side: Side) -> Bool {
         schemas[side].nodes[node].keywords.defaultValue != nil
             || schemas[schemas.facet(node, side)].keywords.defaultValue != nil
@@ -189,7 +194,8 @@ extension SchemaComparison {
         _ old: ObjectKeywords, _ new: ObjectKeywords, _ found: inout Differences
     ) throws(PayloadError) {
         let lists = old.dependentRequired + new.dependentRequired
-        try validator.spend(lists.reduce(old.dependentSchemas.count) { $0 + 1 + $1.required.count })
+        try spend(hashing: lists.flatMap { [$0.name] + $0.required })
+        try spend(hashing: (old.dependentSchemas + new.dependentSchemas).map(\.name))
         let oldLists = Dictionary(old.dependentRequired.map { ($0.name, Set($0.required)) }) {
             $0.union($1)
         }

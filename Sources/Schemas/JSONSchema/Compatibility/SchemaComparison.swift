@@ -7,6 +7,8 @@ internal import TextFormats
 /// is assumed to be compatible while its own comparison is in progress. The methods throw if they exceed a limit.
 struct SchemaComparison {
     static let depthMax = 150
+    /// The limit on the memory of the remembered differences. Each pair of subschemas has its own copies.
+    private static let resultBytesMax = 64 << 20
 
     let schemas: SchemaPair
     let policy: CompatibilityPolicy
@@ -16,6 +18,7 @@ struct SchemaComparison {
     /// The keys of the compatible results, in the order in which their comparisons started.
     private var compatibleKeys: [[Facet]] = []
     private var depth = 0
+    private var resultBytes = 0
 
     init(_ schemas: SchemaPair, policy: CompatibilityPolicy) {
         (self.schemas, self.policy) = (schemas, policy)
@@ -36,6 +39,10 @@ struct SchemaComparison {
         results[key] = found
         compatibleKeys.append(key)
         try compareFacets(&found)
+        resultBytes += found.size
+        guard resultBytes <= Self.resultBytesMax else {
+            throw PayloadError("The schemas have too many differences.")
+        }
         if !found.isCompatible {
             // The compatible results since `mark` may rest on the assumption that this pair is compatible.
             for stale in compatibleKeys[mark...] { results[stale] = nil }
@@ -103,6 +110,8 @@ struct SchemaComparison {
             try compare(
                 writer.keywords.comparedObject, reader.keywords.comparedObject, &found)
         case .integer, .number:
+            let bounds = [writer, reader].flatMap { $0.keywords.number?.bounds ?? [] }
+            try validator.spend(bounds.reduce(0) { $0 + $1.value.digits.count } / 16)
             found.compare(
                 writer.keywords.number ?? NumberKeywords(),
                 reader.keywords.number ?? NumberKeywords())
@@ -122,6 +131,8 @@ struct SchemaComparison {
             missing.append(value)
         }
         guard let first = missing.first else { return }
+        try validator.spend(
+            min(new.keys.count, old.keys.count) + new.keyBytes / Validator.instructionsPerStep)
         found.add(
             new.keys.isSubset(of: old.keys) ? "ENUM_ARRAY_NARROWED" : "ENUM_ARRAY_CHANGED",
             at: "enum",

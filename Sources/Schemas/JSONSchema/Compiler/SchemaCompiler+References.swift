@@ -31,6 +31,7 @@ extension SchemaCompiler {
     {
         var reference = reference
         let (address, fragment) = URIReference.split(reference.uri)
+        try checkAddress(fragment)
         let uri = try resolve(address, in: node.resource)
         let subject = "\(node.location): the reference \"\(reference.uri.prefix(200))\""
         guard

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Model
 internal import Patterns
 internal import SchemaModel
@@ -39,6 +40,9 @@ struct SchemaCompiler {
     var pointerTargetsSize = 0
     private(set) var work = 0
     private var size = 0
+    /// A base address is written once but is hashed for each reference, and percent-encoding hides combining marks from
+    /// the JSON parser. Each use of an address or an anchor is therefore charged.
+    private var normalization = UnicodeNormalizationBudget()
     private var patterns: [Identifier: SchemaPattern] = [:]
 
     init(references: [ResolvedReference], isStrict: Bool) {
@@ -63,6 +67,11 @@ struct SchemaCompiler {
 
     mutating func spend(_ steps: Int) throws(SchemaError) {
         work += steps
+        if SchemaCancellation.isCancelled {
+            // A stored schema's invalid keywords are ignored, unless the work limit is exceeded.
+            work = Self.workMax + 1
+            throw SchemaError(SchemaCancellation.message)
+        }
         guard work <= Self.workMax else {
             throw SchemaError("the schema has too many patterns or references")
         }
@@ -108,6 +117,7 @@ struct SchemaCompiler {
         guard json.bool != nil || json.members != nil else {
             throw SchemaError("\(location): a schema must be an object or a boolean")
         }
+        try spend(1)
         let id = nodes.count
         nodes.append(Keywords())
         nodesByLocation[Identifier(location)] = id
@@ -125,12 +135,17 @@ struct SchemaCompiler {
     private mutating func identify(
         _ node: NodeID, _ source: KeywordSource, json: JSONValue, enclosing: Int
     ) throws(SchemaError) -> Int {
-        let parent = resources[enclosing]
+        // A copy of the whole resource would duplicate its anchors at each change.
+        let parent = (
+            uri: resources[enclosing].uri, location: resources[enclosing].location,
+            draft: resources[enclosing].draft, validates: resources[enclosing].validates
+        )
         var index = enclosing
         // Until draft 7, `$ref` hides its siblings.
         let isHidden = parent.draft <= .draft7 && source["$ref"] != nil
         if !isHidden, let id = source[parent.draft == .draft4 ? "id" : "$id"]?.string {
             let (address, anchor) = URIReference.split(id)
+            try checkAddress(anchor)
             if !address.isEmpty {
                 let uri = try resolve(address, in: enclosing)
                 var resource = Resource(
@@ -149,6 +164,7 @@ struct SchemaCompiler {
         guard resources[index].draft >= .draft2019 else { return index }
         if let anchor = source["$anchor"]?.string { resources[index].anchors[anchor] = node }
         if let anchor = source["$dynamicAnchor"]?.string {
+            try checkAddress(anchor)
             resources[index].anchors[anchor] = node
             resources[index].dynamicAnchors[anchor] = node
         }
@@ -158,26 +174,40 @@ struct SchemaCompiler {
         return index
     }
 
-    func resolve(_ address: String, in resource: Int) throws(SchemaError) -> String {
+    mutating func resolve(_ address: String, in resource: Int) throws(SchemaError) -> String {
         let uri = URIReference.resolve(address, against: resources[resource].uri)
-        guard uri.utf8.count <= Self.locationLengthMax else {
+        try checkAddress(uri)
+        return uri
+    }
+
+    /// Throws if an address, a pointer or an anchor would be too expensive to hash and to compare.
+    mutating func checkAddress(_ text: String) throws(SchemaError) {
+        guard text.utf8.count <= Self.locationLengthMax else {
             throw SchemaError("an address is longer than \(Self.locationLengthMax) bytes")
         }
-        return uri
+        try spend(text.utf8.count)
+        guard normalization.charge(text) else {
+            throw SchemaError(
+                "the addresses have too many combining marks or other non-ASCII characters")
+        }
     }
 
     mutating func pattern(_ text: String, at location: String) throws(SchemaError) -> SchemaPattern
     {
         if let pattern = patterns[Identifier(text)] { return pattern }
-        try spend(4_000)
+        // A short text such as `\p{L}` stands for hundreds of ranges of characters.
+        try spend(4_000 + 20 * min(text.utf8.count, SearchPattern.lengthMax))
         let pattern: SchemaPattern
         do {
             pattern = SchemaPattern(text: text, compiled: try SearchPattern(text))
         } catch {
+            // A pattern can fail at the memory limit, after as much work as the largest valid pattern needs.
+            try spend(40_000)
             throw SchemaError(
                 "\(location): \"\(text.prefix(80))\" is not a valid regular expression: \(error)")
         }
-        try spend(min(pattern.compiled.size * 20, 200_000))
+        try spend(
+            min(pattern.compiled.size * 20, 200_000) + (pattern.compiled.isLarge ? 40_000 : 0))
         patterns[Identifier(text)] = pattern
         return pattern
     }

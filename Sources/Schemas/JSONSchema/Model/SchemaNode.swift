@@ -86,9 +86,12 @@ struct Keywords: Sendable {
 struct AllowedValues: Sendable {
     let values: [JSONValue]
     let keys: Set<InstanceKey>
+    /// The total size of the keys in bytes.
+    let keyBytes: Int
 
     init(_ values: [JSONValue]) {
-        (self.values, keys) = (values, Set(values.map(InstanceKey.init)))
+        let keys = Set(values.map(InstanceKey.init))
+        (self.values, self.keys, keyBytes) = (values, keys, keys.reduce(0) { $0 + $1.bytes.count })
     }
 }
 
@@ -103,6 +106,10 @@ struct Reference: Sendable {
 
 struct NumberKeywords: Sendable {
     var minimum, exclusiveMinimum, maximum, exclusiveMaximum, multipleOf: NumericBound?
+
+    var bounds: [NumericBound] {
+        [minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf].compactMap { $0 }
+    }
 }
 
 /// A compiled regular expression and its text.

@@ -45,7 +45,13 @@ struct Validator {
     }
 
     mutating func spend(_ steps: Int) throws(PayloadError) {
+        // The check for cancellation runs once in every 256 steps.
+        let checksCancellation = remainingSteps >> 8 != (remainingSteps - steps) >> 8
         remainingSteps -= steps
+        if checksCancellation, SchemaCancellation.isCancelled {
+            remainingSteps = -1
+            throw PayloadError(SchemaCancellation.message)
+        }
         guard remainingSteps >= 0 else {
             throw PayloadError("Validating the value against the schema takes too many steps.")
         }
@@ -91,6 +97,12 @@ struct Validator {
         _ id: NodeID, to instance: JSONValue, _ evaluated: inout Evaluated
     ) throws(PayloadError) -> Violation? {
         let node = graph.nodes[id]
+        for reference in node.keywords.references {
+            // A dynamic reference searches each enclosing scope for its anchor.
+            try spend(
+                reference.dynamicAnchor.map { dynamicScope.count * (1 + $0.utf8.count / 64) / 8 }
+                    ?? 0)
+        }
         for part in node.keywords.references.map(target) + (node.keywords.allOf ?? []) {
             if let violation = try apply(part, to: instance, &evaluated) { return violation }
         }

@@ -7,6 +7,9 @@ internal import TextFormats
 struct ProtobufCompatibility {
     /// The maximum number of reported differences.
     static let findingsMax = 100
+    /// The maximum number of messages and fields that one check compares. Fields can pair a message with many messages
+    /// of the same name in other packages.
+    private static let comparisonsMax = 1_000_000
     /// The sets of scalar types that have the same encoding.
     private static let interchangeable: [Set<ProtobufField.Kind>] = [
         [.int32, .int64, .uint32, .uint64, .bool, .enumeration], [.sint32, .sint64],
@@ -36,10 +39,21 @@ struct ProtobufCompatibility {
                 fix: "Keep the package, or register the schema under a new subject.")
         }
         check.match(writer.file.messages, reader.file.messages, path: "#")
-        var next = 0
-        while next < check.pending.count {
+        var (next, comparisons) = (0, 0)
+        while next < check.pending.count, check.findings.count < findingsMax {
             let (writer, reader, path) = check.pending[next]
             next += 1
+            comparisons += [writer, reader].reduce(1) { $0 + $1.fields.count + $1.messages.count }
+            guard comparisons <= comparisonsMax, !SchemaCancellation.isCancelled else {
+                check.report(
+                    "SCHEMA_TOO_COMPLEX", at: "#/",
+                    "The schemas have too many combinations of messages to be compared.",
+                    example: nil,
+                    fix:
+                        "Give the messages of different packages distinct names, or split the schema."
+                )
+                break
+            }
             check.compare(writer, reader, path: path)
         }
         return check.findings

@@ -21,9 +21,13 @@ enum BuiltInFiles {
         "confluent/type/decimal.proto": decimal,
         // The Python client imports the same message by this path.
         "confluent/types/decimal.proto": decimal,
+        "confluent/type/variant.proto":
+            "package confluent.type; message Variant { bytes metadata = 1; bytes value = 2; }",
         "confluent/meta.proto": """
         package confluent; import "google/protobuf/descriptor.proto";
-        message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
+        message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3;
+            repeated Rule rules = 4; }
+        message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }
         extend google.protobuf.FileOptions { Meta file_meta = 1088; }
         extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
         extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
@@ -75,8 +79,7 @@ enum BuiltInFiles {
         """,
         "google/type/phone_number.proto": """
         message PhoneNumber { message ShortCode { string region_code = 1; string number = 2; }
-          oneof kind { string e164_number = 1; ShortCode short_code = 2; } string extension = 3;
-          string preferred_domestic_carrier_code = 4; }
+          oneof kind { string e164_number = 1; ShortCode short_code = 2; } string extension = 3; }
         """,
         "google/type/postal_address.proto": """
         message PostalAddress { int32 revision = 1; string region_code = 2; string language_code = 3;

@@ -45,7 +45,10 @@ internal import SchemaModel
         guard !isEdition else {
             throw SchemaError("Protobuf editions are not supported. Use proto2 or proto3.")
         }
-        return try link(try run(.parse, Array(text.utf8)), name: name)
+        // Confluent's Java library does not escape NUL in a string, and libprotobuf rejects that byte.
+        var bytes = Array(text.utf8)
+        if bytes.contains(0) { bytes = bytes.flatMap { $0 == 0 ? Array(#"\000"#.utf8) : [$0] } }
+        return try link(try run(.parse, bytes), name: name)
     }
 
     private func link(_ parsed: [UInt8], name: String) throws(SchemaError) -> (
@@ -54,6 +57,7 @@ internal import SchemaModel
         compiledNames.insert(name)
         try addBuiltInImports(of: parsed)
         let linked = try run(.link, parsed, name: name)
+        try SchemaCancellation.throwIfCancelled()
         let file = ProtobufFile(
             DescriptorPair(
                 parsed: DescriptorProto(parsed[...]), linked: DescriptorProto(linked[...])))
@@ -62,6 +66,11 @@ internal import SchemaModel
     }
 
     private func addBuiltInImports(of descriptor: [UInt8]) throws(SchemaError) {
+        // Escapes and Base64 hide the strings of a schema from the JSON parser, which has the same limit.
+        var budget = UnicodeNormalizationBudget()
+        guard budget.charge(String(decoding: descriptor, as: UTF8.self)) else {
+            throw SchemaError("the strings of the file have too many combining marks")
+        }
         for name in DescriptorProto(descriptor[...]).strings(3) where !compiledNames.contains(name)
         {
             if let text = BuiltInFiles.text(of: name) {
@@ -77,7 +86,8 @@ internal import SchemaModel
     private func run(_ step: CProtobufStep, _ input: [UInt8], name: String = "") throws(SchemaError)
         -> [UInt8]
     {
-        try result(step, input, name: name).get()
+        try SchemaCancellation.throwIfCancelled()
+        return try result(step, input, name: name).get()
     }
 
     private func result(_ step: CProtobufStep, _ input: [UInt8], name: String) -> Result<

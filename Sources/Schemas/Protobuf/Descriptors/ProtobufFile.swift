@@ -56,10 +56,17 @@ struct ProtobufFile: Sendable {
 public struct ProtobufTypes: Sendable {
     private var messages: [String: ProtobufMessage] = [:]
     private var enums: [String: ProtobufEnum] = [:]
+    /// The full names of the extensions, which include the custom options.
+    private(set) var extensionNames: Set<String> = []
 
     mutating func add(_ file: ProtobufFile) {
         let all = file.messages.flatMap(\.withDescendants)
-        for message in all { messages[message.fullName] = message }
+        let package = file.package.map { $0 + "." } ?? ""
+        extensionNames.formUnion(file.extensions.map { package + $0.name })
+        for message in all {
+            messages[message.fullName] = message
+            extensionNames.formUnion(message.extensions.map { message.fullName + "." + $0.name })
+        }
         for enumeration in file.enums + all.flatMap(\.enums) {
             enums[enumeration.fullName] = enumeration
         }
@@ -80,7 +87,8 @@ public struct ProtobufTypes: Sendable {
 
     /// Returns the key and value fields of a map field, or nil for another field.
     public func mapEntry(of field: ProtobufField) -> (key: ProtobufField, value: ProtobufField)? {
-        guard let entry = message(of: field), entry.isMapEntry, let key = entry.field(number: 1),
+        guard field.label == .repeated, field.kind == .message, let entry = message(of: field),
+            entry.isMapEntry, let key = entry.field(number: 1),
             let value = entry.field(number: 2)
         else { return nil }
         return (key, value)

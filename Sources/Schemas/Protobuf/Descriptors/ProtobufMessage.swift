@@ -46,8 +46,15 @@ public final class ProtobufMessage: Sendable {
         oneofs = pair.children(8).enumerated().compactMap { index, oneof in
             members[index].map { Oneof(name: oneof.name, options: oneof.options(2), fields: $0) }
         }
-        options = pair.options(7)
-        isMapEntry = pair.linked.message(7).bool(7) == true
+        let options = pair.options(7)
+        self.options = options
+        // The linker does not see the option if the entry has a name that it would reject.
+        let hasEntryFields =
+            fields.map(\.number).sorted() == [1, 2] && !fields.contains { $0.label == .repeated }
+        isMapEntry =
+            pair.linked.message(7).bool(7) == true
+            || hasEntryFields
+                && options.contains(ProtobufOption(name: "map_entry", value: .token("true")))
         isGenerated = pair.parsed.message(7).bool(7) == true
         messages = pair.children(3).map {
             ProtobufMessage($0, package: package, enclosing: localName + ".", isProto3: isProto3)

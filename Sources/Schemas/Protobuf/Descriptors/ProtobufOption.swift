@@ -1,3 +1,5 @@
+internal import Bytes
+
 /// An option of a file, message, field or other element, as it was written.
 public struct ProtobufOption: Hashable, Sendable {
     /// The value of an option.
@@ -9,21 +11,25 @@ public struct ProtobufOption: Hashable, Sendable {
         /// A message in Protobuf's text format. A repeated field may occur several times.
         case message([ProtobufOption])
 
-        /// The text of a token or a string.
+        /// The text of a token or a string. It is nil for a string that exceeds a `UnicodeNormalizationBudget`.
         public var text: String? {
             switch self {
-            case .token(let text): text
-            case .string(let bytes): String(decoding: bytes, as: UTF8.self)
-            case .list, .message: nil
+            case .token(let text): return text
+            case .string(let bytes):
+                var budget = UnicodeNormalizationBudget()
+                let text = String(decoding: bytes, as: UTF8.self)
+                return budget.charge(text) ? text : nil
+            case .list, .message: return nil
             }
         }
+
+        /// The elements of a list. Any other value is its only element.
+        var elements: [Value] { if case .list(let elements) = self { elements } else { [self] } }
 
         /// Returns all values of the field `name` of a message. The elements of a list count as separate values.
         public func values(of name: String) -> [Value] {
             guard case .message(let fields) = self else { return [] }
-            return fields.filter { $0.name == name }.flatMap {
-                if case .list(let elements) = $0.value { elements } else { [$0.value] }
-            }
+            return fields.filter { $0.name == name }.flatMap(\.value.elements)
         }
     }
 

@@ -1,3 +1,5 @@
+internal import SchemaModel
+
 /// Prints a file in the registry's canonical form, which has a fixed layout and no comments.
 ///
 /// The normalized form also sorts everything whose order has no meaning, and qualifies type names. Messages always keep
@@ -8,14 +10,15 @@ struct ProtobufPrinter {
 
     let types: ProtobufTypes
     let isNormalized: Bool
+    var rewriter: OptionRewriter
 
     func text(of file: ProtobufFile) -> String {
         let syntax = isNormalized && file.syntax == "proto2" ? nil : file.syntax
         let header = [syntax.map { "syntax = \"\($0)\";" }, file.package.map { "package \($0);" }]
             .compactMap { $0 }
         let imports =
-            sorted(file.imports, by: \.self).map { "import \(CEscapes.literal(Array($0.utf8)));" }
-            + sorted(file.publicImports, by: \.self).map {
+            paths(file.imports).map { "import \(CEscapes.literal(Array($0.utf8)));" }
+            + paths(file.publicImports).map {
                 "import public \(CEscapes.literal(Array($0.utf8)));"
             }
         let sections = [
@@ -25,6 +28,20 @@ struct ProtobufPrinter {
         ]
         let lines = header + sections.flatMap { $0.isEmpty ? [] : [""] + $0 }
         return lines.map { $0 + "\n" }.joined()
+    }
+
+    /// Returns the paths of import statements. Confluent's Java library drops a repeated import.
+    private func paths(_ imports: [String]) -> [String] {
+        var seen: Set<String> = []
+        return sorted(imports, by: \.self).filter {
+            rewriter.form == .canonical || seen.insert($0).inserted
+        }
+    }
+
+    /// Returns the fields in the order in which they are printed. Confluent's Java library prints groups last.
+    private func ordered(_ fields: [ProtobufField]) -> [ProtobufField] {
+        sorted(
+            fields.filter { $0.kind != .group } + fields.filter { $0.kind == .group }, by: \.number)
     }
 
     private func sorted<Element>(_ elements: [Element], by key: (Element) -> some Comparable)
@@ -39,7 +56,10 @@ struct ProtobufPrinter {
         return body.isEmpty ? [head + " {}"] : [head + " {"] + indented(body) + ["}"]
     }
 
-    private func indented(_ lines: Lines) -> Lines { lines.map { $0.isEmpty ? "" : "  " + $0 } }
+    /// Every level of nesting copies its lines here, so a cancelled request stops here.
+    private func indented(_ lines: Lines) -> Lines {
+        SchemaCancellation.isCancelled ? [] : lines.map { $0.isEmpty ? "" : "  " + $0 }
+    }
 
     private func name(_ type: ProtobufTypeName?) -> String {
         type.map { isNormalized ? "." + $0.fullName : $0.written } ?? ""
@@ -60,14 +80,20 @@ struct ProtobufPrinter {
     }
 
     private func body(_ message: ProtobufMessage) -> [Lines] {
+        var inner = self
+        inner.rewriter.enter(message.fullName)
+        return inner.sections(of: message)
+    }
+
+    private func sections(of message: ProtobufMessage) -> [Lines] {
         let oneofs = sorted(message.oneofs) { $0.fields.map(\.number).min() ?? 0 }.flatMap {
             block(
                 "oneof \($0.name)",
-                [statements($0.options), sorted($0.fields, by: \.number).flatMap(field)])
+                [statements($0.options), ordered($0.fields).flatMap(field)])
         }
         return [
             reserved(message.reserved, max: Self.fieldNumberMax), statements(message.options),
-            sorted(message.fields.filter { $0.oneof == nil }, by: \.number).flatMap(field), oneofs,
+            ordered(message.fields.filter { $0.oneof == nil }).flatMap(field), oneofs,
             ranges(message.extensionRanges, max: Self.fieldNumberMax).map { "extensions \($0);" },
             extensions(message.extensions),
             definitions(
@@ -76,7 +102,8 @@ struct ProtobufPrinter {
     }
 
     private func isPrintedAsMap(_ field: ProtobufField) -> Bool {
-        types.message(of: field).map { $0.isGenerated || (isNormalized && $0.isMapEntry) } ?? false
+        types.mapEntry(of: field) != nil
+            && (isNormalized || types.message(of: field)?.isGenerated == true)
     }
 
     private func field(_ field: ProtobufField) -> Lines {
@@ -146,7 +173,7 @@ struct ProtobufPrinter {
     // MARK: Options
 
     private func statements(_ options: [ProtobufOption]) -> Lines {
-        sorted(options, by: \.name).flatMap {
+        rewriter.rewrite(options).flatMap {
             wrapped("option \($0.name) = ", value($0.value), ";")
         }
     }
@@ -155,7 +182,7 @@ struct ProtobufPrinter {
     private func declaration(_ head: String, _ options: [ProtobufOption], end: String = ";")
         -> Lines
     {
-        let entries = sorted(options, by: \.name).map {
+        let entries = rewriter.rewrite(options).map {
             wrapped("\($0.name) = ", value($0.value), "")
         }
         guard let first = entries.first else { return [head + end] }
@@ -171,7 +198,7 @@ struct ProtobufPrinter {
         case .message(let fields):
             list(
                 "{",
-                sorted(fields, by: \.name).map {
+                fields.map {
                     wrapped("\($0.name): ", self.value($0.value), "")
                 }, "}")
         }

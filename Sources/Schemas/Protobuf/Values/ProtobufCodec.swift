@@ -1,8 +1,10 @@
+internal import Bytes
 internal import SchemaModel
 
 /// A limit on the work for one payload. Default values and long field names can make a small payload expensive.
 struct WorkBudget {
     private var remaining: Int
+    private var normalization = UnicodeNormalizationBudget()
 
     init(payloadSize: Int) { remaining = (8 << 20) + 64 * payloadSize }
 
@@ -11,6 +13,13 @@ struct WorkBudget {
         remaining -= cost
         guard remaining >= 0 else {
             throw PayloadError("The message expands to more than the size limit.")
+        }
+    }
+
+    /// Accounts for a string of the payload that is going to be compared or split as text.
+    mutating func spend(comparing text: String) throws(PayloadError) {
+        guard normalization.charge(text) else {
+            throw PayloadError("A type URL or a field mask has too many combining marks.")
         }
     }
 

@@ -18,7 +18,7 @@ struct ProtobufJSONPrinter {
         var members: [JSONValue.Member] = []
         for field in message.fields where fields[field.number] != nil || !field.hasPresence {
             // A member occupies memory even if its name is short.
-            try codec.budget.spend(field.jsonName.utf8.count + 8)
+            try codec.budget.spend(field.jsonName.utf8.count + 32)
             members.append(
                 .init(
                     name: field.jsonName,
@@ -96,6 +96,7 @@ struct ProtobufJSONPrinter {
             let paths = (fields[1]?.elements ?? []).compactMap {
                 if case .string(let path) = $0 { path } else { nil }
             }
+            for path in paths { try codec.budget.spend(comparing: path) }
             return .string(paths.map(ProtobufField.camelCase).joined(separator: ","))
         case .value:
             guard let number = fields.keys.min(), let field = message.field(number: number) else {
@@ -111,6 +112,7 @@ struct ProtobufJSONPrinter {
         -> JSONValue
     {
         guard case .string(let url) = fields[1] else { return .object([]) }
+        try codec.budget.spend(comparing: url)
         let typeMember = JSONValue.Member(name: "@type", value: .string(url))
         let bytes: [UInt8] = if case .bytes(let bytes) = fields[2] { bytes } else { [] }
         guard let packed = types.message(named: url.split(separator: "/").suffix(1).joined()) else {

@@ -35,7 +35,7 @@ struct CompatibilityReport {
     }
 
     private static let findingsMax = 100
-    /// The maximum length in bytes of the old schema in a message.
+    /// The maximum length in bytes of the old schema in a message, and of an example.
     private static let quotedBytesMax = 10_000
 
     private let config: SubjectConfig
@@ -83,12 +83,15 @@ struct CompatibilityReport {
     private mutating func compare(
         reader: AnySchema, writer: AnySchema, _ version: StoredVersion, isBackward: Bool
     ) {
-        for difference in reader.incompatibilities(
+        for var difference in reader.incompatibilities(
             reading: writer, policy: config.policy ?? .strict)
         {
             let isFirstError = difference.severity == .error && isCompatible
             if isFirstError { conflicting = version }
             guard isFirstError || findings.count < Self.findingsMax else { continue }
+            if let example = difference.example, example.utf8.count > Self.quotedBytesMax {
+                difference.example = nil
+            }
             findings.append(
                 Finding(difference: difference, version: version.version, isBackward: isBackward))
         }

@@ -245,7 +245,7 @@ extension RequestHandler {
         return content
     }
 
-    /// Returns the latest of `versions` that has the candidate's content, even if another registry printed its text.
+    /// Returns the latest of `versions` that has the candidate's content, even if its text was printed differently.
     private func find(
         _ candidate: Candidate, in versions: [StoredVersion], ignoresContract: Bool = false
     ) throws(RegistryError) -> StoredVersion? {
@@ -265,10 +265,12 @@ extension RequestHandler {
                         && stored.ruleSet == wanted.ruleSet)
         }
         if let same = similar.last(where: { $0.schema.content.text == wanted.text }) { return same }
+        guard !similar.isEmpty else { return nil }
+        let sent = Identifier(candidate.parsed.comparisonText(isNormalized: candidate.isNormalized))
         for version in similar.reversed() {
             try checkCancellation()
-            let text = store.reprintedText(of: version, isNormalized: candidate.isNormalized)
-            if text == wanted.text { return version }
+            let text = store.comparisonText(of: version, isNormalized: candidate.isNormalized)
+            if text == sent { return version }
         }
         return nil
     }

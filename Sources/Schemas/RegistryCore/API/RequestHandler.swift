@@ -1,4 +1,5 @@
 public import Model
+internal import SchemaModel
 internal import TextFormats
 
 /// The settings that affect responses. Names in brackets are the corresponding properties.
@@ -52,13 +53,20 @@ public enum RegistryDecision: Hashable, Sendable {
     ///
     /// - Parameters:
     ///   - permissions: The client's permissions as far as they are known, or nil if all requests are allowed.
-    ///   - isCancelled: Returns true once the request has timed out. The work for one schema is bounded, but a subject
-    ///     may have any number of versions, so this function is called before each of them is parsed.
+    ///   - isCancelled: Returns true once the request has timed out. The parsers and the compatibility checks call
+    ///     this function at short intervals, and the decision is then a timeout error.
     public init(
         _ request: RegistryRequest, store: SchemaStore, settings: RegistrySettings,
-        permissions: TopicPermissions?, isCancelled: @escaping () -> Bool = { false }
+        permissions: TopicPermissions?, isCancelled: @escaping @Sendable () -> Bool = { false }
     ) {
-        let handler = RequestHandler(request, store, settings, permissions, isCancelled)
+        let handler = RequestHandler(request, store, settings, permissions)
+        let decision = SchemaCancellation.withCheck(isCancelled) { RegistryDecision(handler) }
+        // A cancelled operation may have returned an incomplete result, which must never be stored.
+        self = isCancelled() ? .failure(.timedOut) : decision
+    }
+
+    private init(_ handler: RequestHandler) {
+        let (request, store) = (handler.request, handler.store)
         do {
             try handler.checkCancellation()
             let reply = try request.route.handle(handler)()
@@ -111,23 +119,21 @@ final class RequestHandler {
     let store: SchemaStore
     let settings: RegistrySettings
     private let permissions: TopicPermissions?
-    private let isCancelled: () -> Bool
     /// The topics whose permissions were needed but are not known. The outcome is void if there are any.
     fileprivate private(set) var unknownTopics: Set<Identifier> = []
 
     fileprivate init(
         _ request: RegistryRequest, _ store: SchemaStore, _ settings: RegistrySettings,
-        _ permissions: TopicPermissions?, _ isCancelled: @escaping () -> Bool
+        _ permissions: TopicPermissions?
     ) {
         (self.request, self.store, self.settings, self.permissions) = (
             request, store, settings, permissions
         )
-        self.isCancelled = isCancelled
     }
 
     /// Throws if the request has timed out, so that it causes no more work.
     func checkCancellation() throws(RegistryError) {
-        if isCancelled() { throw RegistryError(.timeout, "The request timed out.") }
+        if SchemaCancellation.isCancelled { throw .timedOut }
     }
 
     // MARK: Authorization

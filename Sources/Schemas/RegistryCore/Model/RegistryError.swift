@@ -57,6 +57,8 @@ public struct RegistryError: Error, Hashable, Sendable, CustomStringConvertible 
             .text()
     }
 
+    static let timedOut = RegistryError(.timeout, "The request timed out.")
+
     static func subjectNotFound(_ subject: Subject) -> RegistryError {
         RegistryError(.subjectNotFound, "Subject '\(subject)' not found.")
     }

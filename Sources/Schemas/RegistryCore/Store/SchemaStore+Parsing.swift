@@ -21,20 +21,22 @@ extension SchemaStore {
         }
     }
 
-    /// Returns the text that registering a stored schema would produce, or its stored text if it cannot be parsed.
-    func reprintedText(of version: StoredVersion, isNormalized: Bool) -> Identifier {
+    /// Returns the text by which look-ups compare a stored schema, or its stored text if it cannot be parsed.
+    func comparisonText(of version: StoredVersion, isNormalized: Bool) -> Identifier {
         let schema = version.schema
-        if let known = schema.reprintedTexts.withLock({ $0[isNormalized] }) { return known }
+        if let known = schema.comparisonTexts.withLock({ $0[isNormalized] }) { return known }
         var text = schema.content.text
         do {
             let parsed = try parse(schema.content, in: version.place.subject.context, isNew: false)
-            let printed = Identifier(isNormalized ? parsed.normalizedText : parsed.canonicalText)
+            let printed = Identifier(parsed.comparisonText(isNormalized: isNormalized))
             // Equal texts share their storage.
             if printed != text { text = printed }
         } catch {
             return text
         }
-        schema.reprintedTexts.withLock { $0[isNormalized] = text }
+        // The text of a cancelled operation is incomplete.
+        guard !SchemaCancellation.isCancelled else { return schema.content.text }
+        schema.comparisonTexts.withLock { $0[isNormalized] = text }
         return text
     }
 }

@@ -7,9 +7,9 @@ final class StoredSchema: Sendable {
     let id: Int32
     let content: SchemaContent
     let guid: UUID?
-    /// The text as this registry would print it, by whether it is normalized. Another registry may have printed the
-    /// stored text differently.
-    let reprintedTexts = Mutex<[Bool: Identifier]>([:])
+    /// The text by which look-ups compare this schema, by whether it is normalized. Another registry may have printed
+    /// the stored text differently.
+    let comparisonTexts = Mutex<[Bool: Identifier]>([:])
 
     init(id: Int32, content: SchemaContent, guid: UUID? = nil) {
         (self.id, self.content, self.guid) = (id, content, guid ?? content.makeGUID())

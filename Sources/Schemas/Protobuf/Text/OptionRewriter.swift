@@ -1,0 +1,160 @@
+/// Rewrites the options of an element before they are printed.
+///
+/// The same options can be written in several ways, and Confluent's Java library prints a schema in its own way before
+/// it looks the schema up (decision 0166).
+struct OptionRewriter {
+    enum Form {
+        /// The options as they were written, except that the values of a repeated field form one list. Confluent's
+        /// Java library and Confluent's registry print this form.
+        case canonical
+        /// One spelling for each meaning: sorted and fully qualified names, a message instead of paths such as
+        /// `(a).b`, decimal numbers, and lists only for several values.
+        case normalized
+        /// The normalized form with `foldingLatin1` applied to strings. It is only compared, and never stored.
+        case comparable
+    }
+
+    /// The number of enclosing scopes in which the name of a custom option is searched, besides the root scope.
+    private static let scopesMax = 16
+
+    /// An option or a field of a message value. `path` has the parts of its name that have not been processed.
+    private typealias Assignment = (path: ArraySlice<String>, value: ProtobufOption.Value)
+
+    let form: Form
+    private let extensionNames: Set<String>
+    /// The prefixes with which a relative name is resolved, innermost first.
+    private var prefixes: [String] = []
+
+    /// - Parameter scope: The package of the file.
+    init(form: Form, extensionNames: Set<String>, scope: String?) {
+        (self.form, self.extensionNames) = (form, extensionNames)
+        enter(scope ?? "")
+    }
+
+    /// Sets the full name of the message whose options are rewritten next.
+    mutating func enter(_ scope: String) {
+        guard form != .canonical, !extensionNames.isEmpty else { return }
+        let ends =
+            scope.utf8.indices.filter { scope.utf8[$0] == UInt8(ascii: ".") } + [scope.endIndex]
+        prefixes = ends.suffix(Self.scopesMax).reversed().map { String(scope[..<$0]) + "." } + [""]
+    }
+
+    func rewrite(_ options: [ProtobufOption]) -> [ProtobufOption] {
+        guard form != .canonical else {
+            return options.map { ProtobufOption(name: $0.name, value: Self.canonical($0.value)) }
+        }
+        // An option cannot have a list as its value, so a repeated option remains one statement for each value.
+        return merged(options.map { (path(of: $0.name)[...], $0.value) }).flatMap { name, values in
+            let statementName = name.hasPrefix("[") ? "(\(name.dropFirst().dropLast()))" : name
+            return values.map { ProtobufOption(name: statementName, value: $0) }
+        }
+    }
+
+    private static func canonical(_ value: ProtobufOption.Value) -> ProtobufOption.Value {
+        switch value {
+        case .token, .string: return value
+        case .list(let elements): return .list(elements.map(canonical))
+        case .message(let fields):
+            var byName = Dictionary(grouping: fields, by: \.name)
+            return .message(
+                fields.compactMap { field in
+                    byName.removeValue(forKey: field.name).map { same in
+                        let joined =
+                            same.count == 1 ? field.value : .list(same.flatMap(\.value.elements))
+                        return ProtobufOption(name: field.name, value: canonical(joined))
+                    }
+                })
+        }
+    }
+
+    /// Returns the normalized values of each name, sorted by name. The values of one name keep their order.
+    private func merged(_ assignments: [Assignment]) -> [(
+        name: String, values: [ProtobufOption.Value]
+    )] {
+        let byName = Dictionary(grouping: assignments) { $0.path.first ?? "" }
+        return byName.sorted { $0.key < $1.key }.map { name, same in
+            var values = same.filter { $0.path.count <= 1 }.flatMap(\.value.elements)
+            var nested: [Assignment] = same.filter { $0.path.count > 1 }.map {
+                ($0.path.dropFirst(), $0.value)
+            }
+            guard !nested.isEmpty else { return (name, values.map(normalized)) }
+            // `(a) = { b: 1 }` and `(a).c = 2` set fields of the same message.
+            if case .message(let fields)? = values.last {
+                values.removeLast()
+                nested = Self.assignments(fields) + nested
+            }
+            return (name, values.map(normalized) + [message(nested)])
+        }
+    }
+
+    private static func assignments(_ fields: [ProtobufOption]) -> [Assignment] {
+        fields.map { ([$0.name], $0.value) }
+    }
+
+    private func message(_ assignments: [Assignment]) -> ProtobufOption.Value {
+        .message(
+            merged(assignments).filter { !$0.values.isEmpty }.map { name, values in
+                ProtobufOption(name: name, value: values.count == 1 ? values[0] : .list(values))
+            })
+    }
+
+    private func normalized(_ value: ProtobufOption.Value) -> ProtobufOption.Value {
+        switch value {
+        case .token(let text): .token(Self.decimal(text) ?? text)
+        case .string(let bytes): .string(form == .comparable ? Self.foldingLatin1(bytes) : bytes)
+        case .list(let elements): .list(elements.map(normalized))
+        case .message(let fields): message(Self.assignments(fields))
+        }
+    }
+
+    /// Splits the name of an option into the names of fields, as a message value spells them. For example, `(a.b).c`
+    /// has the parts `[a.b]` and `c`.
+    private func path(of name: String) -> [String] {
+        var (parts, rest): ([String], Substring) = ([], name[...])
+        while let first = rest.first {
+            let part = rest.prefix { $0 != (first == "(" ? ")" : ".") }
+            parts.append(first == "(" ? "[\(qualified(part.dropFirst()))]" : String(part))
+            rest = rest[part.endIndex...].dropFirst(first == "(" ? 2 : 1)
+        }
+        return parts
+    }
+
+    /// Returns the full name of an extension. A name that no file declares stays as it was written.
+    private func qualified(_ name: Substring) -> String {
+        let relative = String(name.drop { $0 == "." })
+        guard name.first != "." else { return relative }
+        return prefixes.lazy.map { $0 + relative }.first(where: extensionNames.contains) ?? relative
+    }
+
+    /// Returns the decimal form of a number, or nil if the token is not a finite number.
+    private static func decimal(_ token: String) -> String? {
+        let sign = token.hasPrefix("-") ? "-" : ""
+        let digits = String(token.dropFirst(sign.count)).lowercased()
+        guard let first = digits.first, first.isNumber || first == "." else { return nil }
+        let integer =
+            digits.hasPrefix("0x")
+            ? UInt64(digits.dropFirst(2), radix: 16) : UInt64(digits, radix: first == "0" ? 8 : 10)
+        if let integer { return integer == 0 ? "0" : sign + String(integer) }
+        guard let number = Double(digits.hasSuffix("f") ? String(digits.dropLast()) : digits),
+            number.isFinite
+        else { return nil }
+        guard let whole = Int64(exactly: number) else { return sign + String(number) }
+        return whole == 0 && !sign.isEmpty ? "-0.0" : sign + String(whole)
+    }
+
+    /// Replaces the UTF-8 encodings of U+0080 to U+00FF with single bytes, until none is left.
+    ///
+    /// Confluent's Java library reads the escape `\351` as the character U+00E9 instead of as a byte, and prints that
+    /// character without an escape. Both spellings have the same result here.
+    private static func foldingLatin1(_ bytes: [UInt8]) -> [UInt8] {
+        var folded: [UInt8] = []
+        for var byte in bytes {
+            while let lead = folded.last, lead & 0xFE == 0xC2, byte & 0xC0 == 0x80 {
+                folded.removeLast()
+                byte = lead << 6 | byte & 0x3F
+            }
+            folded.append(byte)
+        }
+        return folded
+    }
+}

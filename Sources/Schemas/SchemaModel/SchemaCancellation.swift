@@ -1,0 +1,26 @@
+/// The cooperative cancellation of parsing, printing, comparing and validating schemas.
+///
+/// These operations are synchronous, so they cannot use the cancellation of a task. A caller instead runs them inside
+/// `withCheck`, and they call the check at short intervals. A cancelled operation throws or returns an incomplete
+/// result, so the caller must discard all results once its check has returned true.
+public enum SchemaCancellation {
+    @TaskLocal private static var check: (@Sendable () -> Bool)?
+
+    /// The error message of a cancelled operation.
+    public static let message = "The operation was cancelled."
+
+    /// True if the caller of the current operation no longer needs its result.
+    public static var isCancelled: Bool { check?() ?? false }
+
+    /// Runs `body`. The schema operations in it stop soon after `isCancelled` starts to return true.
+    public static func withCheck<Result>(
+        _ isCancelled: @escaping @Sendable () -> Bool, _ body: () -> Result
+    ) -> Result {
+        $check.withValue(isCancelled, operation: body)
+    }
+
+    /// Throws if the current operation is cancelled.
+    public static func throwIfCancelled() throws(SchemaError) {
+        if isCancelled { throw SchemaError(message) }
+    }
+}
