@@ -32,6 +32,11 @@ PYTHON := .venv/bin/python
 DOCKER_VENV := $(BUILD)/docker-venv
 # The jars of Kafka's Java client and its dependencies, taken from the wheel in Tests/java-client.txt.
 JARS := kafka-clients-8.3.2-ccs lz4-java-1.12.0 slf4j-api-2.0.18 snappy-java-1.1.10.8 zstd-jni-1.5.7-15
+# The jars of Confluent's Protobuf library and its dependencies, from the same wheel.
+JARS += kafka-protobuf-provider-8.3.2 kafka-protobuf-types-8.3.2 kafka-schema-registry-client-8.3.2 \
+	protobuf-java-4.36.2 proto-google-common-protos-2.70.0 wire-runtime-jvm-6.4.5 wire-schema-jvm-6.4.5 \
+	kotlin-stdlib-2.1.21 okio-jvm-3.17.0 guava-33.6.0-jre commons-lang3-3.20.0 swagger-annotations-jakarta-2.2.42 \
+	jackson-annotations-2.22 jackson-core-2.22.3 jackson-databind-2.22.3 jackson-datatype-jdk8-2.22.3
 INSTALLED ?= $(BUILD)/release/martlet
 BIN = $(DESTDIR)$(PREFIX)/bin
 SHARED = $(DESTDIR)$(PREFIX)/share
@@ -196,10 +201,10 @@ simulate-soak: packages ## simulate new seeds for MINUTES=n, each twice to check
 simulate-mutants: packages ## check that seeds 1 to 1,000 detect every injected bug; MUTANTS=a,b and MINUTES=n limit the run
 	Tests/Mutants/mutants.py $(subst $(COMMA), ,$(MUTANTS)) $(if $(MINUTES),--minutes $(MINUTES))
 
-fuzz: tested-binary python ## send requests with boundary values to real nodes for MINUTES=20; SEED=n ROUND=n reproduce a finding
+fuzz: tested-binary python ## fuzz real nodes and a Connect worker for MINUTES=20; KIND=protocol or services; SEED=n ROUND=n reproduce a finding
 	Tests/Fuzz/run $(TESTED) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) \
 	  $(if $(ROUND),--round $(ROUND)) $(if $(PASSES),--passes $(PASSES)) $(if $(ONLY),--only $(ONLY)) \
-	  $(if $(REPEATS),--repeats-max $(REPEATS))
+	  $(if $(REPEATS),--repeats-max $(REPEATS)) $(if $(KIND),--kind $(KIND))
 
 lint: debug-build $(ACTIONLINT) ## check the Swift formatting and the workflow files, and run the architecture tests
 	swift format lint --strict --parallel --recursive Package.swift Sources Tests docs/examples/streams

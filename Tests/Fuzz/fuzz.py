@@ -1,23 +1,28 @@
-"""A schema-driven protocol fuzzer. docs/testing.md describes how it works and how to reproduce a finding."""
+"""A fuzzer of Kafka's protocol and of the HTTP services. docs/testing.md describes it."""
 
 import argparse
 import collections
 import itertools
 import os
 import random
-import shutil
 import signal
 import sys
 import time
 
 import admin_conversations
+import connect_conversations
+import console_conversations
 import controller_conversations
 import group_conversations
+import internal_topic_conversations
 import log_conversations
 import mutation
+import registry_conversations
 import schemas
 import telemetry_conversations
 from client import ApiCoverage, Client, Route
+from service_session import ServiceSession
+from service_target import ServiceClient, ServiceTarget
 from session import GROUP_KEY, SHARE_KEY, TRANSACTION_KEY, Abandoned, Session
 from target import HANG_SECONDS, Finding, Target
 
@@ -26,6 +31,9 @@ CONVERSATIONS = (
     + group_conversations.CONVERSATIONS
     + admin_conversations.CONVERSATIONS
     + telemetry_conversations.CONVERSATIONS
+)
+SERVICE_CONVERSATIONS = (
+    registry_conversations.CONVERSATIONS + connect_conversations.CONVERSATIONS + console_conversations.CONVERSATIONS
 )
 # The node count of a round's cluster, whether it requires authentication, and whether its quorum is dynamic.
 CLUSTERS = [(1, True, False), (3, False, True), (1, False, True), (3, True, False)]
@@ -68,6 +76,8 @@ def generated_requests(is_disruptive):
 
 class Round:
     """A new cluster, a sequence of conversations, and the restarts that replay what they wrote."""
+
+    kind = "protocol"
 
     def __init__(self, run, number):
         self.run = run
@@ -181,6 +191,59 @@ class Round:
         return all(response.get("ErrorCode") == 0 for response in responses)
 
 
+class ServiceRound:
+    """A new node and Connect worker, conversations with their HTTP APIs, forged records, and a restart."""
+
+    kind = "services"
+
+    def __init__(self, run, number):
+        self.run = run
+        self.number = number
+        self.target = ServiceTarget()
+        self.client = ServiceClient(self.target, run.statuses)
+        self.step = "start"
+
+    def play(self):
+        options = self.run.options
+        rng, plan = random.Random(f"{options.seed}/services/{self.number}"), []
+        for _ in range(options.passes):
+            plan += rng.sample(SERVICE_CONVERSATIONS, len(SERVICE_CONVERSATIONS))
+        # A forged record can legitimately make a service reject changes, so these conversations end the round.
+        plan += internal_topic_conversations.CONVERSATIONS * options.passes
+        try:
+            self.target.start(HANG_SECONDS)
+            for index, conversation in enumerate(plan):
+                if not self.run.is_over() and options.only in (None, index):
+                    self.converse(index, conversation)
+            self.step = "restart"
+            self.target.restart()
+        except Finding as finding:
+            self.run.report(finding, self)
+        finally:
+            self.run.peak_mb = max(self.run.peak_mb, self.target.peak_mb)
+            self.target.stop()
+
+    def converse(self, index, conversation):
+        """Runs one conversation. After a crash or a hang it restarts the processes, so that the round can continue."""
+        self.step = f"conversation {index} ({conversation.__name__})"
+        self.client.journal.append([self.step, ""])
+        try:
+            try:
+                conversation(ServiceSession(self.client, self.run.options.seed, f"{self.number}-{index}"))
+            except Abandoned:
+                self.run.abandoned += 1
+            self.target.check_serving()
+        except Finding as finding:
+            self.run.report(finding, self)
+            if self.target.finding or finding.summary.startswith("hang"):
+                self.target.restart()
+        self.run.conversations += 1
+        self.run.show_progress(self)
+
+
+ROUND_KINDS = {each.kind: each for each in (Round, ServiceRound)}
+
+
 class Run:
     """The coverage and the findings of all rounds."""
 
@@ -188,12 +251,26 @@ class Run:
         self.options = options
         self.coverage = collections.defaultdict(ApiCoverage)
         self.advertised = {}
+        # The outcomes of the requests to the HTTP services, by the kind of request.
+        self.statuses = collections.defaultdict(collections.Counter)
         self.findings = collections.Counter()
         self.conversations = self.abandoned = self.peak_mb = 0
         self.began = self.shown = time.monotonic()
 
     def is_over(self):
         return self.options.round is None and time.monotonic() - self.began > 60 * self.options.minutes
+
+    def play(self):
+        """Plays the selected rounds. Without a selection, the kinds of rounds share the time equally."""
+        kinds = [self.options.kind] if self.options.kind else list(ROUND_KINDS)
+        for number, kind in itertools.product(self.options.round or [], kinds):
+            ROUND_KINDS[kind](self, number).play()
+        numbers, seconds = dict.fromkeys(kinds, 0), dict.fromkeys(kinds, 0)
+        while self.options.round is None and not self.is_over():
+            kind, began = min(kinds, key=seconds.get), time.monotonic()
+            ROUND_KINDS[kind](self, numbers[kind]).play()
+            numbers[kind] += 1
+            seconds[kind] += time.monotonic() - began
 
     def report(self, finding, current):
         self.findings[finding.summary] += 1
@@ -202,30 +279,43 @@ class Run:
         directory = os.path.join(self.options.output, f"seed-{self.options.seed}-finding-{len(self.findings)}")
         os.makedirs(directory, exist_ok=True)
         command = (
-            f"make fuzz SEED={self.options.seed} ROUND={current.number} PASSES={self.options.passes} "
-            f"REPEATS={self.options.repeats_max}"
+            f"make fuzz KIND={current.kind} SEED={self.options.seed} ROUND={current.number} "
+            f"PASSES={self.options.passes} REPEATS={self.options.repeats_max}"
         )
         with open(os.path.join(directory, "finding.txt"), "w") as file:
             file.write(f"{finding.summary}\nDuring {current.step}. To reproduce: {command}\n\n{finding.details}\n")
         with open(os.path.join(directory, "requests.txt"), "w") as file:
             file.writelines(f"{request} -> {outcome}\n" for request, outcome in current.client.journal)
-        for node in current.target.nodes.values():
-            shutil.copy(node.log, os.path.join(directory, f"node-{node.number}.log"))
+        current.target.save_logs(directory)
         print(f"FINDING {finding.summary}\n  during {current.step}; `{command}`; saved in {directory}", flush=True)
 
     def show_progress(self, current):
         if time.monotonic() - self.shown >= PROGRESS_SECONDS:
             self.shown = time.monotonic()
-            print(f"{self.totals()}; round {current.number}, {current.step}", flush=True)
+            print(f"{self.totals()}; {current.kind} round {current.number}, {current.step}", flush=True)
 
     def totals(self):
         requests = sum(counts.sent for counts in self.coverage.values())
+        requests += sum(
+            n for counts in self.statuses.values() for status, n in counts.items() if isinstance(status, int)
+        )
         return (
             f"{time.monotonic() - self.began:.0f} s: {requests} requests in {self.conversations} conversations "
             f"({self.abandoned} abandoned), {len(self.findings)} findings"
         )
 
     def show_summary(self):
+        if self.advertised:
+            self.show_api_coverage()
+        if self.statuses:
+            print(f"\n{'Service and kind of request':45}outcomes")
+        for name, counts in sorted(self.statuses.items()):
+            print(f"{name:45}{', '.join(f'{status}: {counts[status]}' for status in sorted(counts, key=str))}")
+        print(f"\nSeed {self.options.seed}, {self.totals()}. Peak memory of a process: {self.peak_mb} MB.")
+        for summary, count in self.findings.items():
+            print(f"  {count} x {summary}")
+
+    def show_api_coverage(self):
         print(f"\n{'API':30}{'versions':>9}{'sent':>8}{'accepted':>9}{'mutated':>9}{'accepted':>9}  error codes")
         covered = advertised = 0
         for api in sorted({api for _, api in self.advertised}):
@@ -237,18 +327,14 @@ class Run:
                 f"{api:30}{f'{sent}/{len(versions)}':>9}{counts.sent:8}{counts.accepted:9}{counts.mutated:9}"
                 f"{counts.mutated_accepted:9}  {' '.join(map(str, sorted(counts.errors)))}"
             )
-        print(
-            f"\nSeed {self.options.seed}, {self.totals()}. Sent {covered} of {advertised} API versions (per listener). "
-            f"Peak memory of a node: {self.peak_mb} MB."
-        )
-        for summary, count in self.findings.items():
-            print(f"  {count} x {summary}")
+        print(f"\nSent {covered} of {advertised} API versions (per listener).")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--minutes", type=float, default=20, help="start no conversation after this time")
     parser.add_argument("--seed", type=int, default=int(time.time()))
+    parser.add_argument("--kind", choices=ROUND_KINDS, help="run only rounds of this kind")
     parser.add_argument("--round", type=int, nargs="+", help="run exactly these rounds, without a time limit")
     parser.add_argument("--only", type=int, help="run only the conversation with this number in each round")
     parser.add_argument("--passes", type=int, default=4, help="how often a round runs each kind of conversation")
@@ -260,8 +346,7 @@ def main():
     # Exiting through an exception stops the nodes, which run in sessions of their own.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("The fuzzer was terminated."))
     print(f"Fuzzing with seed {run.options.seed}.", flush=True)
-    for number in run.options.round or itertools.takewhile(lambda _: not run.is_over(), itertools.count()):
-        Round(run, number).play()
+    run.play()
     run.show_summary()
     return 1 if run.findings else 0
 

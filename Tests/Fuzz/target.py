@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import subprocess
 import time
 import urllib.error
@@ -16,6 +17,10 @@ PASSWORD = "secret"
 RESIDENT_MB_MAX = 600
 # Generous, so that a debug build on a busy machine is not reported as hung.
 HANG_SECONDS = 60
+BACKTRACE = (
+    "SWIFT_BACKTRACE=enable=yes,interactive=no,color=no,threads=crashed,registers=none,images=none,limit=24,"
+    "warnings=suppressed"
+)
 CRASH = re.compile(r"Fatal error|Program crashed|\*\*\* Signal")
 # The server logs these events only if it has a bug or has stored something that it cannot read. The exception is a
 # share partition leader that is fenced, because the fuzzer has written share state with a higher leader epoch.
@@ -112,11 +117,7 @@ class Target(Cluster):
         # Why a node is down. `check` raises it until the cluster is restarted.
         self.finding = None
         for node in self.nodes.values():
-            node.prefix = [
-                "env",
-                "SWIFT_BACKTRACE=enable=yes,interactive=no,color=no,threads=crashed,registers=none,"
-                "images=none,limit=24,warnings=suppressed",
-            ]
+            node.prefix = ["env", BACKTRACE]
             if has_dynamic_quorum:
                 voters = node.properties.pop("controller.quorum.voters")
                 node.properties["controller.quorum.bootstrap.servers"] = re.sub(r"\d+@", "", voters)
@@ -166,6 +167,10 @@ class Target(Cluster):
             if fault := FAULT_EVENTS.search(text):
                 request = re.search(r"request=\W?(\w+)", fault[0])
                 raise Finding(f"logged fault: {fault[1]} {request[1] if request else ''}".strip(), fault[0][:2_000])
+
+    def save_logs(self, directory):
+        for node in self.nodes.values():
+            shutil.copy(node.log, os.path.join(directory, f"node-{node.number}.log"))
 
     def read_log(self, node, start):
         with open(node.log, "rb") as log:
@@ -217,8 +222,11 @@ class Target(Cluster):
 
 
 def peak_resident_mb(pid):
-    with open(f"/proc/{pid}/status") as status:
-        peak = re.search(r"VmHWM:\s+(\d+)", status.read())
+    try:
+        with open(f"/proc/{pid}/status") as status:
+            peak = re.search(r"VmHWM:\s+(\d+)", status.read())
+    except (FileNotFoundError, ProcessLookupError):
+        peak = None
     # A process that has just exited has no memory statistics.
     return int(peak[1]) // 1024 if peak else 0
 
