@@ -112,7 +112,8 @@ public final class BrokerServer: Sendable {
                 node, shards, brokerStorage, on: node.httpLoop)
             metricsListener = try Self.listenForMetrics(
                 node, collectors, brokerStorage, startHTTPServer)
-            dedicatedMetricsListener = try MetricsServer.dedicated(node, collectors, brokerStorage, startHTTPServer)
+            dedicatedMetricsListener = try MetricsServer.dedicated(
+                node, collectors, brokerStorage, startHTTPServer)
             setAsideMonitor = SetAsideMonitor(node: node, directories: checked.directories)
             storage = try NodeStorage.open(
                 checked, world: node.world, log: node.logging.log("storage"))

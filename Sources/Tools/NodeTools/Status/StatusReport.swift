@@ -76,7 +76,9 @@ struct StatusReport: Sendable {
         let assessment = HealthAssessment(.snapshot(snapshot))
         let unknown = ClusterChecks.unknownTopics(snapshot)
         let setAside = ClusterChecks.setAsideFindings(snapshot.setAsideRecords)
-        problems = assessment.all + unknown + ClusterChecks.checkLaggingVoters(snapshot) + setAside.filter { $0.severity > .note }
+        problems =
+            assessment.all + unknown + ClusterChecks.checkLaggingVoters(snapshot)
+            + setAside.filter { $0.severity > .note }
         notes = setAside.filter { $0.severity == .note }
         let hasAbsentVoter = nodes.contains { $0.quorumRole == "absent" }
         if !(assessment.suspected + assessment.unavailable + unknown).isEmpty {
