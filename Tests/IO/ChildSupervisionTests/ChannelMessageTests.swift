@@ -101,7 +101,8 @@ struct ChannelMessageTests {
 
 @Suite("The broker's schema index")
 struct SchemaIndexTests {
-    private let (first, second) = (UUID(high: 1, low: 1), UUID(high: 2, low: 2))
+    private let first = UUID(high: 1, low: 1)
+    private let second = UUID(high: 2, low: 2)
 
     @Test func `an ID stays valid until no context has it under the subject`() {
         let entries = [first, second].map { SchemaIndexEntry(id: 1, guid: $0, subject: "t-value") }

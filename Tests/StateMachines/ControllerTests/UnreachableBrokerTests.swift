@@ -1,5 +1,6 @@
 import Metadata
 import Model
+import TestSupport
 import Testing
 
 @testable import Controller

@@ -1,6 +1,7 @@
 import Bytes
 import Controller
 import Model
+import TestSupport
 import Testing
 import Wire
 
