@@ -10,6 +10,10 @@ from cluster import ROOT
 from service_session import ENVELOPE
 
 
+FILTERS = ["value.a >= 1e999 and key exists", 'value.f0 = 1.5 and headers."h" contains a', "value.0.a.b != null"]
+DECODERS = ["auto", "raw", "integer", "float", "uuid"]
+
+
 @functools.cache
 def console_routes():
     """Returns the method, the path and the parameter names of each route in the console's documentation."""
@@ -51,6 +55,14 @@ def console_api(s):
         "value": "1",
         "key": "k",
         "cursor": "0",
+        "filter": FILTERS[0],
+        "keyDecoder": "integer",
+        "valueDecoder": "auto",
+        "toPartition": 0,
+        "type": "AVRO",
+        "schema": '"int"',
+        "references": [],
+        "incomplete": "restore",
         "follow": "false",
         "isolation": "read_committed",
         "format": "csv",
@@ -89,6 +101,13 @@ def record_browser(s):
     s.target.produce(s.name, records + [(None, value[5:], [("__value_schema_id", value[:6])]) for value in values[:2]])
     for path in "records?", "records?value=a&", "records/export?format=csv&":
         s.client.send("console", "GET", f"/api/{path}topic={s.name}&from=earliest", kind="records")
+    for _ in range(4):
+        condition = s.rng.choice(FILTERS)
+        condition = documents.splice(s.rng, condition, documents.TOKENS) if s.rng.random() < 0.5 else condition
+        options = s.query(
+            {"filter": condition, "keyDecoder": s.rng.choice(DECODERS), "valueDecoder": s.rng.choice(DECODERS)}
+        )
+        s.client.send("console", "GET", f"/api/records{options}&topic={s.name}&from=earliest", kind="records")
 
 
 def malformed_http(s):

@@ -16,6 +16,7 @@ import test_json_schema
 import test_protobuf_schema
 
 SCALES = [0, 2, -1, 1_000, 149_999, -149_999, 2**31 - 1]
+LONG_LOGICAL_TYPES = ["timestamp-millis", "timestamp-micros", "local-timestamp-nanos", "time-micros"]
 DECIMAL = "org.apache.kafka.connect.data.Decimal"
 PROTOBUF_LOGICAL = """syntax = "proto3"; import "confluent/meta.proto"; import "confluent/type/decimal.proto";
 import "google/type/date.proto"; import "google/type/timeofday.proto"; import "google/protobuf/timestamp.proto";
@@ -67,8 +68,12 @@ def avro_for_connect(rng):
             {"type": {"type": "map", "values": ["null", "long", "float"]}, "default": {"k": None}},
             b"\x02\x02k\x02\x02\x00",
         ),
-        ({"type": {"type": "long", "logicalType": "timestamp-millis", "connect.parameters": {"a": "b"}}}, b"\x02"),
+        (
+            {"type": {"type": "long", "logicalType": rng.choice(LONG_LOGICAL_TYPES), "connect.parameters": {"a": "b"}}},
+            b"\x02",
+        ),
         ({"type": {"type": "int", "logicalType": rng.choice(["date", "time-millis"])}}, b"\x01"),
+        ({"type": {"type": "fixed", "name": "D", "size": 12, "logicalType": "duration"}}, rng.randbytes(12)),
         ({"type": {"type": "fixed", "name": "F", "size": 1, "connect.name": DECIMAL}}, b"a"),
     ]
     chosen = rng.sample(choices, 4)

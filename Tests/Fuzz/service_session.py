@@ -113,6 +113,10 @@ class ServiceSession:
             return b"\0" + schema_samples.protobuf_fields(self.rng, 3)
         if sample.type == "JSON" and self.rng.random() < 0.7:
             return self.mutated_json(json.loads(sample.payload))
+        if sample.payload and self.rng.random() < 0.6:
+            # Replacing one byte with a whole number often keeps the rest of an Avro record valid.
+            position, number = self.rng.randrange(len(sample.payload)), int(self.rng.choice(documents.NUMBERS))
+            return sample.payload[:position] + schema_samples.varint(number) + sample.payload[position + 1 :]
         return documents.splice(self.rng, sample.payload, documents.BYTES)
 
     def mutated_json(self, document):
