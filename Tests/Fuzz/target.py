@@ -22,11 +22,12 @@ BACKTRACE = (
     "warnings=suppressed"
 )
 CRASH = re.compile(r"Fatal error|Program crashed|\*\*\* Signal")
-# The server logs these events only if it has a bug or has stored something that it cannot read. The exception is a
-# share partition leader that is fenced, because the fuzzer has written share state with a higher leader epoch.
+# The server logs these events only if it has a bug or has stored something that it cannot read. The exceptions
+# follow from share state that the fuzzer has written in place of a broker: a higher leader epoch fences the leader of
+# the share partition, and the leader rejects a batch of the `share_state` conversation that has an unknown state.
 FAULT_EVENTS = re.compile(
     r"\b(responseEncodingFailed|recordValidationFailed|(?:group|transaction|shareState)LoadFailed|logCompactionFailed)\b"
-    r"(?!.*\bcause=FENCED_LEADER_EPOCH).*"
+    r"(?!.*\bcause=FENCED_LEADER_EPOCH)(?! group=\W?state-.*\bcause=CORRUPT_MESSAGE).*"
 )
 # Short intervals let timers, retention, compaction and snapshots act on fuzzed state within a round.
 SETTINGS = {
