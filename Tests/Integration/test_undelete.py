@@ -257,6 +257,16 @@ class ThreeBrokers(UndeleteTestCase):
         self.undelete("orders")
         self.assert_restored_everywhere("orders", values)
 
+    def test_a_preferred_leader_with_a_corrupt_copy_does_not_lead_and_sets_the_corrupt_records_aside(self):
+        values = self.begin() + self.fill("orders", prefix="later")
+        self.delete("orders")
+        with open(os.path.join(self.stored(1, "orders"), "0" * 20 + ".log"), "r+b") as file:
+            file.seek(70)
+            file.write(b"\xff\xff\xff")
+        self.undelete("orders")
+        self.assert_restored_everywhere("orders", values)
+        self.assertTrue(glob.glob(os.path.join(self.nodes[1].directory, "data", "*set-aside*", "*corruption*", "*", "*")))
+
     def test_a_replica_that_missed_records_and_the_deletion_does_not_lead(self):
         values = self.begin()
         self.nodes[1].kill()

@@ -80,8 +80,15 @@ extension PartitionLog {
         var history = state?.checkpointState ?? LogCheckpointState()
         history.wasCleanShutdown = false
         history.allowsOffsetGaps = state == nil
+        // Recovery sets a corrupt tail aside instead of skipping the corrupt batches. The copy is then shorter than an
+        // intact copy, so it does not lead. The log is two levels below the store's directory.
+        let storeDirectory = PathName.parent(of: PathName.parent(of: path))
+        let salvage = SalvagePolicy(
+            store: SetAsideStore(in: PathName.parent(of: storeDirectory), on: fileSystem),
+            highWatermark: state?.highWatermark ?? .zero, repairsSegments: false)
         let log = try open(
-            name, topicID: topicID, in: path, history: history, on: fileSystem, now: now)
+            name, topicID: topicID, in: path, history: history, salvage: salvage, on: fileSystem,
+            now: now)
         if let state, log.logStartOffset > state.logStartOffset {
             log.closeWithoutSync()
             throw .corruptFile(
