@@ -7,8 +7,9 @@ struct IdentifierFieldTests {
     private static let textFields: Set<Substring> = [
         "AcknowledgeErrorMessage", "AssignorName", "BatchIndexErrorMessage", "Cause",
         "ClientSoftwareName", "ClientSoftwareVersion", "ClusterId", "CommittedMetadata",
-        "ConfigurationKeys", "Documentation", "EntityType", "ErrorMessage", "Feature", "GroupState",
-        "GroupType", "Host", "Key", "LogDir", "Mechanism", "Mechanisms", "Metadata", "Name", "Path",
+        "ConfigurationKeys", "Documentation", "EntityType", "ErrorMessage", "Failure", "Feature",
+        "GroupState", "GroupType", "Host", "Key", "LogDir", "Mechanism", "Mechanisms", "Message",
+        "Metadata", "Name", "Path",
         "Reason", "RequestedMetrics", "ServerAssignor", "StateFilters", "StatesFilter",
         "StatusDetail", "TransactionState", "TransactionalIdPattern", "TypesFilter",
         "UnknownStateFilters", "Value",

@@ -29,7 +29,8 @@ struct SuggestionTests {
     @Test(arguments: [
         ("--boostrap-server", "--bootstrap-server"), ("--bootstrap-servers", "--bootstrap-server"),
         ("--lsit", "--list"), ("--LIST", "--list"), ("list", "--list"),
-        ("--de", "--delete or --describe"), ("--replica-factor", "--replication-factor"),
+        ("--de", "--delete, --deleted or --describe"),
+        ("--replica-factor", "--replication-factor"),
         ("--brokerlist", "--bootstrap-server"), ("--factor", "--replication-factor"),
     ])
     func `the error for a mistyped flag suggests similar flags`(_ word: String, _ expected: String)
