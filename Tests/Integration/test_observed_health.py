@@ -48,7 +48,7 @@ class LostQuorum(HealthCase):
             self.assertNotIn(" 0 under-replicated", done.stdout)
 
         cluster.nodes[2].resume()
-        console.wait("health", lambda health: not health["metadata"]["isStale"] and not health["unreachableBrokers"])
+        console.wait("health", lambda health: not health["metadata"]["isStale"] and health["unavailableBrokers"] == [3])
 
     def test_a_controller_without_a_majority_is_not_ready(self):
         cluster = Cluster(3, process_roles="controller")

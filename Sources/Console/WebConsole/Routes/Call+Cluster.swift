@@ -55,10 +55,11 @@ extension Call {
 
     /// Returns how current the console's data is. Every page polls this route.
     func health() async throws -> JSONValue {
-        let observed = try await view.observedTopology().brokers
+        let (topology, observed) = try await view.observedTopology()
+        let fenced = topology.brokers.filter { !$0.isUp }.map(\.id)
         return object([
             "metadata": Self.json(ofMetadataIn: observed),
-            "unreachableBrokers": observed.unreachable.sorted(),
+            "unavailableBrokers": observed.unreachable.union(fenced).sorted(),
         ])
     }
 

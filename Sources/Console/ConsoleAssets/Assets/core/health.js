@@ -9,10 +9,10 @@ const REFRESH_SECONDS = 1;
 const RESPONSE_TIMEOUT_MS = 4000;
 
 /**
- * `metadata` and `unreachableBrokers` are the latest response of `GET /api/health`. `overdueSince` is the time at which
+ * `metadata` and `unavailableBrokers` are the latest response of `GET /api/health`. `overdueSince` is the time at which
  * the request in flight was sent, if that request is overdue. `error` is the message of a failed request.
  */
-export const health = { metadata: null, unreachableBrokers: [], overdueSince: null, error: null };
+export const health = { metadata: null, unavailableBrokers: [], overdueSince: null, error: null };
 
 export function watchHealth() {
   live('health', REFRESH_SECONDS, async (signal) => {
@@ -37,8 +37,9 @@ export function watchHealth() {
 /** The time since which the node that serves the console has not responded, or null. */
 export const silentSince = () => connection.lostAt ?? health.overdueSince;
 
-/** True if the console's server responds, but the broker on the same node does not. */
-export const isOwnBrokerUnreachable = () => health.unreachableBrokers.includes(session.node?.id);
+/** True if the console's server responds, but the broker on the same node is fenced or does not respond. */
+export const isOwnBrokerUnavailable = () => health.unavailableBrokers.includes(session.node?.id);
 
 /** True if the page may show a state that the cluster has already left. */
-export const isOutOfDate = () => Boolean(silentSince() || health.error || health.metadata?.isStale);
+export const isOutOfDate = () => (
+  Boolean(silentSince() || health.error || health.metadata?.isStale) || isOwnBrokerUnavailable());

@@ -3,7 +3,7 @@
 import { loadSession, logOut, needsLogin, session } from '../core/api.js';
 import { h } from '../core/dom.js';
 import { clock, duration } from '../core/format.js';
-import { health, isOwnBrokerUnreachable, silentSince, watchHealth } from '../core/health.js';
+import { health, isOwnBrokerUnavailable, silentSince, watchHealth } from '../core/health.js';
 import { live } from '../core/resource.js';
 import { href, route } from '../core/router.js';
 import { currentTheme, toggleTheme } from '../core/theme.js';
@@ -94,7 +94,7 @@ function healthNotice() {
     return notice('bad', h('strong', `The metadata is ${age}. `),
       'No controller has confirmed it since then, so leaders and in-sync replicas may be out of date.');
   }
-  return isOwnBrokerUnreachable() && notice('bad', h('strong', 'The broker on this node does not respond. '),
+  return isOwnBrokerUnavailable() && notice('bad', h('strong', 'The broker on this node is unavailable. '),
     'The page may be out of date. Every other node serves the same console.');
 }
 
