@@ -21,7 +21,8 @@ class HealthCase(unittest.TestCase):
 
 class LostQuorum(HealthCase):
     def test_killed_brokers_are_not_shown_as_up_and_the_metadata_is_shown_as_stale(self):
-        cluster = self.start(Cluster(3))
+        # An isolated leader closes the connections that request metadata, and the console then returns status 503.
+        cluster = self.start(Cluster(3, leader_isolation_timeout_ms=-1))
         server = f"127.0.0.1:{cluster.port(1)}"
         run("topics", "--bootstrap-server", server, "--create", "--topic", "t",
             "--replica-assignment", "1:2:3,2:3:1,3:1:2")
