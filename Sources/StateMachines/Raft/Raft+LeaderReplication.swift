@@ -208,6 +208,8 @@ extension Raft {
         defer { assertInvariants() }
         log.synced(mark)
         advanceHighWatermark(&effects)
+        // The followers may have committed the leader's records before the leader's own log was durable.
+        if hasCommittedInTerm { checkNewVoterCaughtUp(to: reportedHighWatermark, &effects) }
         finishEvent(now: now, &effects)
     }
 
