@@ -2,8 +2,8 @@ import Model
 
 /// The state of a controller that started with an empty metadata log and has not caught up with a leader yet.
 ///
-/// The controller cannot distinguish a new cluster from a lost disk. It therefore collects the log positions that the other
-/// nodes send in their Vote and Fetch requests, and supports only an election that keeps the longest of these logs.
+/// The controller cannot distinguish a new cluster from a lost disk. It therefore collects the log positions that the
+/// other nodes send in their Vote and Fetch requests, and supports only an election that keeps the longest log.
 struct NewVoterState: Equatable, Sendable {
     /// The log position in the most recent request of one node.
     struct Report: Equatable, Sendable {
