@@ -262,6 +262,19 @@ class LostMajority(QuorumTest):
     def test_the_survivor_of_a_dynamic_quorum_serves_its_records_and_accepts_new_voters(self):
         self.recover_and_grow(dynamic=True)
 
+    def test_a_survivor_that_left_the_isr_in_its_own_shutdown_serves_its_records(self):
+        nodes = self.begin(Combined())
+        survivor = self.cluster.nodes[poll_until("an active controller", self.cluster.controller, LIMIT)]
+        lost = [node for node in nodes if node is not survivor]
+        for node in lost:
+            node.pause()
+        # The survivor appends its controlled shutdown to the metadata log, but cannot commit those records.
+        survivor.terminate(LIMIT)
+        self.kill(*lost)
+        self.recover(survivor, "--yes")
+        self.serve(survivor)
+        self.assert_records_are_served()
+
     def test_former_voters_that_elected_a_leader_among_themselves_join_the_recovered_cluster(self):
         survivor, *former = self.begin(Combined())
         self.kill(survivor, *former)

@@ -77,9 +77,10 @@ struct RecoveredMetadataTests {
         #expect(recovered.image.broker(2)?.isFenced == true)
     }
 
-    @Test func `recovery does not make a replica outside the ISR eligible`() throws {
+    @Test func `recovery reports a partition whose only copy is outside the ISR`() throws {
         let (metadata, _, partition) = try recover(try makeImage(isr: [2, 3]), lost: [2, 3])
-        #expect(partition.eligibleLeaderReplicas.map(\.rawValue) == [2, 3])
+        #expect(partition.eligibleLeaderReplicas.isEmpty)
+        #expect(partition.lastKnownELR.map(\.rawValue) == [1])
         #expect(metadata.unavailablePartitions == [TopicPartition("orders", 0)])
     }
 

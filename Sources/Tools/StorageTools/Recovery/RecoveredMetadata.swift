@@ -67,23 +67,28 @@ struct RecoveredMetadata {
         let surviving = complete.filter { !lostBrokers.contains(BrokerID($0)) }
         let lastLeader = stored.leader >= 0 ? stored.leader : stored.lastKnownElr?.first
         let isLastLeaderLost = lastLeader.map { lostBrokers.contains(BrokerID($0)) } ?? true
+        // A single remaining replica is the only copy, so it becomes the leader even if it had left the ISR. It may
+        // have left in records that were never committed, for example during the survivor's own controlled shutdown.
+        var onlyCopy: Int32?
         if surviving.isEmpty, isLastLeaderLost, let topic = image.topic(TopicID(stored.topicID)) {
             unavailablePartitions.append(TopicPartition(topic.name, stored.partitionID))
+            let remaining = stored.replicas.filter { !lostBrokers.contains(BrokerID($0)) }
+            if remaining.count == 1 { onlyCopy = remaining[0] }
         }
-        let eligible = surviving.isEmpty ? complete : surviving
+        let eligible = surviving.isEmpty && onlyCopy == nil ? complete : surviving
         var partition = stored
         partition.leader = -1
         partition.leaderEpoch = try Self.increase(stored.leaderEpoch, by: Self.epochIncrease)
         partition.partitionEpoch = try Self.increase(
             stored.partitionEpoch, by: Self.partitionEpochIncrease)
         guard image.hasEligibleLeaderReplicas else {
-            partition.isr = eligible
+            partition.isr = onlyCopy.map { [$0] } ?? eligible
             return partition
         }
         // A restarted broker leaves the ISR when it registers, but it stays in the ELR (KIP-966).
         partition.isr = []
         partition.eligibleLeaderReplicas = eligible.isEmpty ? nil : eligible
-        let fallback = isLastLeaderLost ? surviving.first ?? lastLeader : lastLeader
+        let fallback = isLastLeaderLost ? surviving.first ?? onlyCopy ?? lastLeader : lastLeader
         partition.lastKnownElr = fallback.map { [$0] }
         return partition
     }
