@@ -115,6 +115,16 @@ class WithoutAuthentication(unittest.TestCase):
                     time.sleep(0.02)
                 self.assertEqual(connection.recv(12), b"HTTP/1.1 %d" % status, parts[0])
 
+    def test_an_incomplete_request_whose_client_has_closed_the_socket_does_not_wait_for_the_timeout(self):
+        for request in b"GET /ready HTTP/1.1\r\nHo", b"GET /api/session HTTP/1.1\r\nHo":
+            # The server's timeout for a request is 30 seconds.
+            with socket.create_connection(("127.0.0.1", self.port), 20) as connection:
+                # The cork makes the bytes and the end of the stream arrive in one packet.
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+                connection.sendall(request)
+                connection.shutdown(socket.SHUT_WR)
+                self.assertEqual(connection.recv(12), b"")
+
     def test_malformed_slow_and_huge_requests_affect_neither_kafka_clients_nor_probes(self):
         node, failures, is_done = self.cluster.nodes[1], [], threading.Event()
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "retries": 0, "error_cb": failures.append})

@@ -49,6 +49,19 @@ internal import Ports
         unsafe self.handle = handle
         self.daemon = daemon
         startClientDeadline()
+        daemon.loop.scheduleTimer(at: daemon.loop.now + .seconds(1)) { [weak self] in
+            self?.disconnectIfAbandoned()
+        }
+    }
+
+    /// Closes the connection if its client has closed the socket without completing a request. The library does not
+    /// notice the end of the input if it arrives together with the last bytes, as it often does on an adopted socket.
+    private func disconnectIfAbandoned() {
+        switch state {
+        case .readingHead, .readingBody:
+            if unsafe chttpd_is_at_end_of_input(handle) != 0 { disconnect() }
+        case .handling, .responding, .sending, .streaming, .closed: break
+        }
     }
 
     static func from(_ owner: UnsafeMutableRawPointer?) -> HTTPConnection {

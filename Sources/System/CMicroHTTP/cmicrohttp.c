@@ -236,6 +236,11 @@ void chttpd_suspend(chttpd_connection *connection) { dl_MHD_suspend_connection(C
 
 void chttpd_resume(chttpd_connection *connection) { dl_MHD_resume_connection(CONNECTION(connection)); }
 
+int chttpd_is_at_end_of_input(chttpd_connection *connection) {
+    char byte;
+    return recv(INFO(connection, CONNECTION_FD)->connect_fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+}
+
 void chttpd_disconnect(chttpd_connection *connection) {
     shutdown(INFO(connection, CONNECTION_FD)->connect_fd, SHUT_RDWR);
 }
