@@ -137,7 +137,7 @@ class Faults(ChildProcessTest):
             eventually(lambda: list(pool.map(browse, range(8))) and self.restarts("memory"), "the memory limit")
 
     def test_no_kafka_client_notices_when_the_child_is_killed_frozen_or_out_of_memory(self):
-        self.start(child_process_memory_max_bytes=48 * MIB)
+        self.start(child_process_memory_max_bytes=20 * MIB)
         self.cluster.create_topic("checked", confluent_value_schema_validation="true")
         with Traffic(self, "checked", self.register("checked-value", "Checked")):
             child = self.running_child()
