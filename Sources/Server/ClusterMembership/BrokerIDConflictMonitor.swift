@@ -2,7 +2,6 @@ internal import Configuration
 internal import Controller
 internal import Model
 internal import ServerCore
-internal import Synchronization
 internal import Telemetry
 
 /// The broker's view of other processes that use its ID (decision 0139). It reports a conflict in the log, in a metric
@@ -69,7 +68,7 @@ struct BrokerIDConflictMonitor {
         let addresses = Dictionary(
             others.filter(\.isDuplicate).map { ($0.broker, $0.address) },
             uniquingKeysWith: { first, _ in first })
-        node.duplicateBrokerAddresses.withLock { $0 = addresses }
+        node.duplicateBrokerAddresses = addresses
         guard hasConflict != (addresses[broker] != nil) else { return }
         hasConflict.toggle()
         guard let address = addresses[broker] else {

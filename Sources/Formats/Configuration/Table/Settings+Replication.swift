@@ -93,9 +93,9 @@ extension Settings {
             .int(
                 "election.log.comparison.timeout.ms", 30_000, valid: .atLeast(0),
                 update: .clusterWide,
-                "How long the controller waits for a partition's other replicas before it elects a "
-                    + "replica whose broker restarted uncleanly. That broker may have returned from "
-                    + "an old volume snapshot."),
+                "Martlet only. How long the controller waits for a partition's other replicas "
+                    + "before it elects a replica whose broker restarted uncleanly. That broker may "
+                    + "have returned from an old volume snapshot."),
             .long(
                 "unclean.leader.election.interval.ms", 300_000, valid: .atLeast(1),
                 isInternal: true,

@@ -5,7 +5,6 @@ internal import Model
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
-internal import Synchronization
 internal import Wire
 internal import WireMessages
 
@@ -53,7 +52,7 @@ enum DescribeClusterHandler {
         }
         if request.endpointType == brokersType {
             response.controllerID = shard.context.advertisedController(on: name).rawValue
-            let duplicates = shard.context.node.duplicateBrokerAddresses.withLock { $0 }
+            let duplicates = shard.context.node.duplicateBrokerAddresses
             for broker in shard.context.image.allBrokers
             where !broker.isFenced || request.includeFencedBrokers {
                 guard let endpoint = broker.endpoint(of: name) else { continue }

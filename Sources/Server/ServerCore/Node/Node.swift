@@ -38,7 +38,11 @@ public final class Node: Sendable {
     /// The ports that the listeners have bound, by listener name.
     public let boundPorts = Mutex<[String: UInt16]>([:])
     /// The address of a second running process for each broker ID that has one, as last reported by the controller.
-    public let duplicateBrokerAddresses = Mutex<[BrokerID: String]>([:])
+    public var duplicateBrokerAddresses: [BrokerID: String] {
+        get { duplicateBrokers.withLock { $0 } }
+        set { duplicateBrokers.withLock { $0 = newValue } }
+    }
+    private let duplicateBrokers = Mutex<[BrokerID: String]>([:])
     /// The division of the process's memory limit into budgets.
     public let memory: MemoryPlan
     /// The connections to the broker listeners, of which the memory plan allows `connectionsMax`.
