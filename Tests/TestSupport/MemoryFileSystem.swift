@@ -182,9 +182,13 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
         guard let directory = directories[Self.parent(from)],
             let node = directory.entries[Self.name(from)]
         else { throw fail(.notFound, "rename", from) }
-        precondition(
-            Self.parent(from) == Self.parent(to), "files cannot be renamed across directories")
+        guard let target = directories[Self.parent(to)] else { throw fail(.notFound, "rename", to) }
         try takeStep("rename", from)
+        guard target === directory else {
+            // Each directory makes its half of the rename durable independently.
+            target.change(EntryChange(node: node, added: Self.name(to)))
+            return directory.change(EntryChange(node: node, removed: Self.name(from)))
+        }
         directory.change(
             EntryChange(node: node, removed: Self.name(from), added: Self.name(to)))
     }

@@ -183,6 +183,8 @@ struct DiskCorruptionTests {
         var plan = ClusterSpec.separate(controllers: 3, brokers: 3)
         plan.settings = [
             "replica.high.watermark.checkpoint.interval.ms=600000",
+            // The third replica stays down, so the election must not wait long for it.
+            "election.log.comparison.timeout.ms=1000",
             "log.flush.offset.checkpoint.interval.ms=1000",
         ]
         let fixture = ScenarioFixture(515, plan, segmentBytes: 2_048)

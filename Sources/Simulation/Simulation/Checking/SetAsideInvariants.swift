@@ -14,6 +14,8 @@ final class SetAsideInvariants {
     private let violationLog: ViolationLog
     /// The end of the records that each replica had when it was first observed, and that it has not truncated since.
     private var startupEnds: [Replica: Offset] = [:]
+    /// The first observed incarnation of each node. That incarnation has not restarted.
+    private var firstIncarnations: [BrokerID: Int] = [:]
 
     init(_ disks: NodeDiskRegistry, _ violationLog: ViolationLog) {
         self.disks = disks
@@ -21,6 +23,9 @@ final class SetAsideInvariants {
     }
 
     func observe(_ status: LocalReplicaStatus, of incarnation: InvariantChecker.Incarnation) {
+        let first = firstIncarnations[incarnation.node] ?? incarnation.number
+        firstIncarnations[incarnation.node] = first
+        guard incarnation.number != first else { return }
         let replica = Replica(incarnation: incarnation, key: status.key)
         let end = status.logEndOffset
         let startupEnd = startupEnds[replica] ?? end
