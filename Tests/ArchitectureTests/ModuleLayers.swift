@@ -157,7 +157,7 @@ enum ModuleLayers {
 
         "Synchronization": ModuleSet(modules: [
             "RegistryCore", "RegistryService", "RegistryServer",
-            "SQLClient",
+            "SQLClient", "NodeTools",
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "Client", "ToolIO",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",

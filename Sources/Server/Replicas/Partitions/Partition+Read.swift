@@ -167,17 +167,23 @@ extension Partition {
             }
             return result
         } catch {
-            if case .corruptBatch = error, assigned.replicas.count == 1 {
-                // The scrubber can repair a flipped bit in a batch header.
-                replicaManager.corruptionListener?.reportCorruption(
-                    in: key, target.fetchOffset..<target.fetchOffset.next)
-            }
-            // Return no offsets with the error: an out-of-range offset may be valid in another replica's log.
-            let code = errorCode(reading: error)
-            return .failure(
-                code == .offsetOutOfRange && mayBeReplaced(for: reader, at: target.fetchOffset)
-                    ? .notLeaderOrFollower : code)
+            return failure(error, readingAt: target.fetchOffset, for: reader)
         }
+    }
+
+    /// Returns the result of a read that failed with `error`.
+    private func failure(
+        _ error: LogError, readingAt offset: Offset, for reader: FetchClient
+    ) -> FetchPartitionResult {
+        if case .corruptBatch = error, assigned.replicas.count == 1 {
+            // The scrubber can repair a flipped bit in a batch header.
+            replicaManager.corruptionListener?.reportCorruption(in: key, offset..<offset.next)
+        }
+        // Return no offsets with the error: an out-of-range offset may be valid in another replica's log.
+        let code = errorCode(reading: error)
+        return .failure(
+            code == .offsetOutOfRange && mayBeReplaced(for: reader, at: offset)
+                ? .notLeaderOrFollower : code)
     }
 
     /// Returns true if this leader may have been replaced without knowing it, for example during a process pause. It
