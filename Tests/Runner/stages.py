@@ -20,7 +20,7 @@ from jobs import WIRE_DUMP, Counts, Job, ProcessTests, Seeds, SwiftTests, suite_
 from scheduler import duration, say
 
 SUITES = ("integration", "conformance")
-SEEDS = ("regressions", "1-15", "16-30", "2-4 --balancer", "3-6 --registry")
+SEEDS = ("regressions", "1-15", "16-30", "2-4 --balancer", "3-6 --registry", "5-6 --restores", "11 --restores", "1-2 --wiped")
 # The Swift tests that simulate whole clusters. They take most of the time of the Swift tests.
 SIMULATING_TESTS = r"^(Simulation|StreamsRuntime|ConnectHerder|Registry)Tests\."
 # Matches Swift's fatal error message, and exits caused by SIGILL, SIGTRAP, SIGABRT or SIGSEGV.
