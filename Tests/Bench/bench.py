@@ -29,7 +29,7 @@ import registry  # noqa: E402
 import streams  # noqa: E402
 from cells import BASE, CELLS  # noqa: E402
 from curves import curves  # noqa: E402
-from loads import MartletCluster, ComparisonCluster, catch_up, count, measure, send  # noqa: E402
+from loads import ComparisonCluster, MartletCluster, catch_up, count, measure, send  # noqa: E402
 from plot import picture  # noqa: E402
 from programs import Programs  # noqa: E402
 from report import Report  # noqa: E402
@@ -49,13 +49,22 @@ def requests(table, _):
 
 # Each entry holds the function, its estimated fixed duration in seconds, and the estimated seconds per run.
 PARTS = {
-    "start": (lifecycle.start, 1, 0.5), "idle": (lifecycle.idle, 3, 6), "partitions": (lifecycle.partitions, 1, 10),
-    "failover": (lifecycle.failover, 5, 20), "curves": (curves, 30, 5), "scale": (scale, 60, 10),
-    "client": (client_bench.measure, 5, 20), "groups": (groups, 100, 0), "counts": (requests, 25, 0),
+    "start": (lifecycle.start, 1, 0.5),
+    "idle": (lifecycle.idle, 3, 6),
+    "partitions": (lifecycle.partitions, 1, 10),
+    "failover": (lifecycle.failover, 5, 20),
+    "curves": (curves, 30, 5),
+    "scale": (scale, 60, 10),
+    "client": (client_bench.measure, 5, 20),
+    "groups": (groups, 100, 0),
+    "counts": (requests, 25, 0),
     "planner": (planner.measure, 0, 30),
-    "registry": (registry.lookups, 15, 2), "schema-validation": (registry.validation, 25, 0),
+    "registry": (registry.lookups, 15, 2),
+    "schema-validation": (registry.validation, 25, 0),
     "console": (console_bench.measure, 80, 150),
-    "streams": (streams.compare, 210, 45), "streams-recovery": (streams.recover, 40, 2)}
+    "streams": (streams.compare, 210, 45),
+    "streams-recovery": (streams.recover, 40, 2),
+}
 QUICK = ("loads", "start", "idle")
 WORKLOAD_SECONDS = (3, 4)
 # A page-cache fetch run is invalid if more than this fraction came from disk. It is tried at most ATTEMPTS times.
@@ -135,12 +144,18 @@ def plan(options):
     loads = Loads(report, options, options.programs)
     first, more = WORKLOAD_SECONDS
     chosen = options.only or (QUICK if options.quick else ("loads", *PARTS))
-    tasks = [(cell.name, first + more * runs, lambda cell=cell: loads.cell(cell))
-             for cell in CELLS if "loads" in chosen and options.cell in cell.name]
+    tasks = [
+        (cell.name, first + more * runs, lambda cell=cell: loads.cell(cell))
+        for cell in CELLS
+        if "loads" in chosen and options.cell in cell.name
+    ]
     if not options.against and not options.cell:
         sizes = {"streams": [options.streams_scale], "streams-recovery": [options.state_mb]}
-        tasks += [(name, first + more * runs, functools.partial(part, report, runs, *sizes.get(name, [])))
-                  for name, (part, first, more) in PARTS.items() if name in chosen]
+        tasks += [
+            (name, first + more * runs, functools.partial(part, report, runs, *sizes.get(name, [])))
+            for name, (part, first, more) in PARTS.items()
+            if name in chosen
+        ]
     return tasks
 
 
@@ -167,8 +182,12 @@ def read_options():
     parser.add_argument("--runs", type=int, help="runs per workload (default: 3, or 1 with --quick)")
     parser.add_argument("--quick", action="store_true", help="run the workloads and the short benchmarks once")
     parser.add_argument("--against", help="HOST:PORT,…: all brokers of a cluster to compare with")
-    parser.add_argument("--against-pids", type=lambda text: [int(pid) for pid in text.split(",")], default=[],
-                        help="the process IDs of those brokers, if they run on this machine")
+    parser.add_argument(
+        "--against-pids",
+        type=lambda text: [int(pid) for pid in text.split(",")],
+        default=[],
+        help="the process IDs of those brokers, if they run on this machine",
+    )
     parser.add_argument("--streams-scale", type=float, default=1, help="factor for the input size of `streams`")
     parser.add_argument("--state-mb", type=int, default=1000, help="megabytes of local state in `streams-recovery`")
     parser.add_argument("--output", help="directory for results.json and results.svg")

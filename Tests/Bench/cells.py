@@ -52,14 +52,19 @@ def _cell(name, is_drawn=False, **changes):
 
 def _one_at_a_time(name, **changes):
     return _cell(
-        name, client="librdkafka", nodes=3, replication=3, acks="all", linger=0, rate=2000,
-        records=10_000, **changes)
+        name, client="librdkafka", nodes=3, replication=3, acks="all", linger=0, rate=2000, records=10_000, **changes
+    )
 
 
 def _echo(rate):
     return _cell(
-        f"producer to consumer, {rate:,}/s", way="echo", client="librdkafka", rate=rate, linger=1,
-        records=min(3 * rate, 100_000))
+        f"producer to consumer, {rate:,}/s",
+        way="echo",
+        client="librdkafka",
+        rate=rate,
+        linger=1,
+        records=min(3 * rate, 100_000),
+    )
 
 
 CELLS = [
@@ -81,12 +86,9 @@ CELLS = [
     _cell("durable", durable=True, is_drawn=True),
     _cell("3 nodes, replication 3, acks=1", nodes=3, replication=3),
     _cell("3 nodes, replication 3, acks=all", nodes=3, replication=3, acks="all"),
-    _cell(
-        "3 nodes, replication 3, acks=all, durable",
-        nodes=3, replication=3, acks="all", durable=True, is_drawn=True),
+    _cell("3 nodes, replication 3, acks=all, durable", nodes=3, replication=3, acks="all", durable=True, is_drawn=True),
     _one_at_a_time("3 nodes, acks=all, 2,000/s one by one"),
-    *(_one_at_a_time(f"the same one by one, {count:,} partitions", partitions=count)
-      for count in (100, 1_000)),
+    *(_one_at_a_time(f"the same one by one, {count:,} partitions", partitions=count) for count in (100, 1_000)),
     _one_at_a_time("3 nodes, acks=all, 2,000/s one by one, durable", durable=True),
     _cell("fetch", way="fetch"),
     _cell("fetch, librdkafka", way="fetch", client="librdkafka", is_drawn=True),

@@ -17,8 +17,10 @@ PARTITIONS, LIMIT = 6, 150
 # The number of records for each value size. MARTLET_BENCH_SCALE shortens the runs of a debug build.
 RECORDS = {100: 4_000_000, 1024: 600_000}
 SCALE = float(os.environ.get("MARTLET_BENCH_SCALE", "1"))
-SETTINGS = {"produce": ["acks=all", "enable.idempotence=true", "linger.ms=5", "batch.size=131072"],
-            "fetch": ["check.crcs=true"]}
+SETTINGS = {
+    "produce": ["acks=all", "enable.idempotence=true", "linger.ms=5", "batch.size=131072"],
+    "fetch": ["check.crcs=true"],
+}
 
 
 def cpu_seconds(command):
@@ -34,8 +36,10 @@ def cpu_seconds(command):
 def rates(cluster, topic, size, librdkafka):
     """Returns the thousands of records per CPU-second of each operation and library, in one run."""
     count = int(RECORDS[size] * SCALE)
-    commands = {"MartletClient": lambda way: [program("ClientBench"), way, f"partitions={PARTITIONS}"],
-                "librdkafka": lambda way: [librdkafka, way, "log_level=0"]}
+    commands = {
+        "MartletClient": lambda way: [program("ClientBench"), way, f"partitions={PARTITIONS}"],
+        "librdkafka": lambda way: [librdkafka, way, "log_level=0"],
+    }
     results = {}
     for library, command in commands.items():
         name = f"{topic}-{library}"
@@ -55,8 +59,9 @@ def measure(report, runs):
         for size in RECORDS:
             results = [rates(cluster, f"client-{size}-{turn}", size, librdkafka) for turn in range(runs)]
             for way in SETTINGS:
-                ours, theirs = ([result[way, library] for result in results]
-                                for library in ("MartletClient", "librdkafka"))
+                ours, theirs = (
+                    [result[way, library] for result in results] for library in ("MartletClient", "librdkafka")
+                )
                 report.row(f"{way} {size} B: MartletClient", ours, "k/CPU-s", digits=0)
                 report.row(f"{way} {size} B: librdkafka", theirs, "k/CPU-s", digits=0)
                 report.row(f"{way} {size} B: ratio", [a / b for a, b in zip(ours, theirs)], "x", ">= 0.6")

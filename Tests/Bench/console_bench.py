@@ -55,7 +55,9 @@ def populate(servers):
     assert producer.flush(120) == 0
     for number in range(GROUPS):
         offsets = [TopicPartition(f"topic-{number % TOPICS}", partition, 0) for partition in range(10)]
-        for future in admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(f"group-{number}", offsets)]).values():
+        for future in admin.alter_consumer_group_offsets(
+            [ConsumerGroupTopicPartitions(f"group-{number}", offsets)]
+        ).values():
             future.result(120)
 
 
@@ -110,17 +112,33 @@ def pages(table, runs):
         console, pid = ConsoleClient(side.cluster.http_port(1)), side.pids[0]
         memory = resident(pid)
         table.row("console, 10,000 partitions: first request", seconds(lambda: console.get("cluster")), "s", "~1")
-        table.row("console, 1,000 groups: until all lags are known", seconds(lambda: console.wait(
-            "groups", lambda found: sum(group["lag"] == 10 for group in found["groups"]) == GROUPS)), "s")
-        for route, query in [("cluster", {}), ("timeline", {}), ("topics", {}), ("groups", {}),
-                             ("topic", {"name": "topic-1"}), ("group", {"id": "group-1"}), ("records", {"topic": "topic-1"})]:
+        table.row(
+            "console, 1,000 groups: until all lags are known",
+            seconds(
+                lambda: console.wait(
+                    "groups", lambda found: sum(group["lag"] == 10 for group in found["groups"]) == GROUPS
+                )
+            ),
+            "s",
+        )
+        for route, query in [
+            ("cluster", {}),
+            ("timeline", {}),
+            ("topics", {}),
+            ("groups", {}),
+            ("topic", {"name": "topic-1"}),
+            ("group", {"id": "group-1"}),
+            ("records", {"topic": "topic-1"}),
+        ]:
             # The pause lets the cached responses of the cluster expire.
             times = [time.sleep(1.1) or seconds(lambda: console.get(route, **query)) for _ in range(runs)]
             table.row(f"console, 10,000 partitions: /api/{route}", times, "s", "~1", digits=3)
         before = cpu(pid)
         with OpenPage(console):
             time.sleep(30)
-        table.row("console, 10,000 partitions: CPU with an open page", 100 * (cpu(pid) - before) / 30, "% core", digits=1)
+        table.row(
+            "console, 10,000 partitions: CPU with an open page", 100 * (cpu(pid) - before) / 30, "% core", digits=1
+        )
         table.row("console, 10,000 partitions: added memory", resident(pid) - memory, "MB", digits=0)
 
 

@@ -84,7 +84,10 @@ class Instructions:
         subprocess.run(["strip", "--strip-debug", "-o", self.binary, BINARY], check=True)
         self.dumps = os.path.join(directory, "callgrind")
         self.prefix = Allocations(directory).prefix + [
-            "valgrind", "--tool=callgrind", f"--callgrind-out-file={self.dumps}"]
+            "valgrind",
+            "--tool=callgrind",
+            f"--callgrind-out-file={self.dumps}",
+        ]
         # Instructions per second of an idle node.
         self.idle = 0
 
@@ -123,9 +126,11 @@ def count(counter):
         by_name = requests(connections[0])
         counter.begin(node.process.pid)
         for name, request in by_name.items():
+
             def send(times):
                 for turn in range(times):
                     connections[turn % 2].ask(request)
+
             send(BEFORE)
             found[name] = statistics.median(counter.window(lambda: send(EACH)) for _ in range(counter.windows)) / EACH
     return found

@@ -53,8 +53,9 @@ def _create(cluster, connection, topic, count):
 def _measure(table, node, connections, held, of, runs):
     data = frames.records(1, 100)
     for what, requests in (
-            ("write", [frames.produce("active", data, p) for p in range(IN_FLIGHT)]),
-            ("read", [frames.fetch("active", 0, 1, p) for p in range(IN_FLIGHT)])):
+        ("write", [frames.produce("active", data, p) for p in range(IN_FLIGHT)]),
+        ("read", [frames.fetch("active", 0, 1, p) for p in range(IN_FLIGHT)]),
+    ):
         # Warm up each connection and partition before measuring.
         _drive(connections, requests, len(connections))
         figures = []

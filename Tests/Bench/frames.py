@@ -59,7 +59,7 @@ class Reader:
         if length < 0:
             return None
         self.at += length
-        return self.data[self.at - length:self.at].decode()
+        return self.data[self.at - length : self.at].decode()
 
     def count(self):
         return self.varint() - 1
@@ -82,6 +82,7 @@ class Request(NamedTuple):
 
 def records(count, size):
     """A batch of `count` records with values of `size` letters."""
+
     def signed(number):
         return varint(number << 1)
 

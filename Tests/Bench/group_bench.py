@@ -84,7 +84,7 @@ class Member:
             return
         owned = {}
         for _ in range(reader.count()):
-            topic = reader.data[reader.at:reader.at + 16]
+            topic = reader.data[reader.at : reader.at + 16]
             reader.at += 16
             owned[topic] = [reader.take(">i") for _ in range(reader.count())]
             reader.varint()
@@ -99,7 +99,7 @@ class PipelinedConnection(Connection):
         """Sends one heartbeat for each member, and returns the longest response time in seconds."""
         longest = 0
         for start in range(0, len(members), window):
-            part = members[start:start + window]
+            part = members[start : start + window]
             began = time.monotonic()
             self.send(b"".join(m.request(n) for n, m in enumerate(part)))
             for member in part:
@@ -128,9 +128,12 @@ def settle(line, members, partitions, seconds=120):
 
 def is_settled(members, partitions):
     counts = [member.count for member in members]
-    return (sum(counts) == partitions and max(counts) - min(counts) <= 1
-            and len({member.epoch for member in members}) == 1
-            and not any(member.has_update for member in members))
+    return (
+        sum(counts) == partitions
+        and max(counts) - min(counts) <= 1
+        and len({member.epoch for member in members}) == 1
+        and not any(member.has_update for member in members)
+    )
 
 
 def heartbeats(node, table, count):
@@ -193,8 +196,17 @@ def stall(node, table):
         group = f"huge-{way}"
         offload = "true" if way == "threads" else "false"
         run(
-            "configs", "--bootstrap-server", f"127.0.0.1:{node.port}", "--alter", "--entity-type", "groups", "--entity-name",
-            group, "--add-config", f"consumer.assignor.offload.enable={offload},consumer.assignment.interval.ms=0")
+            "configs",
+            "--bootstrap-server",
+            f"127.0.0.1:{node.port}",
+            "--alter",
+            "--entity-type",
+            "groups",
+            "--entity-name",
+            group,
+            "--add-config",
+            f"consumer.assignor.offload.enable={offload},consumer.assignment.interval.ms=0",
+        )
         line, other = PipelinedConnection(node.port), PipelinedConnection(node.port)
         neighbour = Member(f"neighbour-{way}", "small")
         settle(other, [neighbour], MEMBERS)
@@ -232,8 +244,16 @@ def measure(table, members=10_000, groups=100, only=PARTS):
         with single(offsets_topic_num_partitions=1) as cluster:
             # A single request cannot create this many partitions.
             cluster.create_topic("huge", HUGE_PARTITIONS // 2, 1)
-            run("topics", "--bootstrap-server", cluster.bootstrap, "--alter", "--topic", "huge",
-                "--partitions", str(HUGE_PARTITIONS))
+            run(
+                "topics",
+                "--bootstrap-server",
+                cluster.bootstrap,
+                "--alter",
+                "--topic",
+                "huge",
+                "--partitions",
+                str(HUGE_PARTITIONS),
+            )
             time.sleep(3)
             stall(cluster.nodes[1], table)
 
@@ -242,7 +262,8 @@ def measure(table, members=10_000, groups=100, only=PARTS):
 def single(**settings):
     """Starts one node that coordinates all groups, with a session timeout that outlasts the benchmark."""
     cluster = Cluster(
-        1, group_consumer_max_session_timeout_ms=600_000, group_consumer_session_timeout_ms=600_000, **settings)
+        1, group_consumer_max_session_timeout_ms=600_000, group_consumer_session_timeout_ms=600_000, **settings
+    )
     try:
         cluster.start()
         cluster.create_topic("small", MEMBERS, 1)

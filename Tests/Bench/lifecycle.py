@@ -112,16 +112,26 @@ def write_everywhere(cluster, topics, each, linger):
     """Writes one record with acks=all to each partition, and returns the elapsed seconds."""
     from confluent_kafka import Producer
 
-    producer = Producer({
-        "bootstrap.servers": cluster.bootstrap, "acks": "all", "linger.ms": linger,
-        "message.timeout.ms": 120_000, "log_level": 0})
+    producer = Producer(
+        {
+            "bootstrap.servers": cluster.bootstrap,
+            "acks": "all",
+            "linger.ms": linger,
+            "message.timeout.ms": 120_000,
+            "log_level": 0,
+        }
+    )
     producer.list_topics(topics[0], timeout=10)
     failed = []
     began = time.monotonic()
     for topic in topics:
         for partition in range(each):
-            producer.produce(topic, b"x" * 100, partition=partition,
-                             on_delivery=lambda error, _: failed.append(error) if error else None)
+            producer.produce(
+                topic,
+                b"x" * 100,
+                partition=partition,
+                on_delivery=lambda error, _: failed.append(error) if error else None,
+            )
             producer.poll(0)
     left = producer.flush(120)
     if left or failed:

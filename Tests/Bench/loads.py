@@ -10,8 +10,17 @@ from dataclasses import replace
 
 import frames
 from cluster import Cluster, run
-from usage import (allocations, cpu, reset_peak, machine_times, read_from_disk, status, system_calls, prefault_memory,
-                   value)
+from usage import (
+    allocations,
+    cpu,
+    machine_times,
+    prefault_memory,
+    read_from_disk,
+    reset_peak,
+    status,
+    system_calls,
+    value,
+)
 
 LIMIT = 150  # seconds for one load
 REQUESTS = "kafka_network_requestmetrics_requests_total"
@@ -47,8 +56,7 @@ class MartletCluster:
         return [node.process.pid for node in self.nodes]
 
     def create(self, topic, load):
-        self.cluster.create_topic(
-            topic, load.partitions, load.replication, flush_before_ack=str(load.durable).lower())
+        self.cluster.create_topic(topic, load.partitions, load.replication, flush_before_ack=str(load.durable).lower())
 
     def delete(self, topic):
         run("topics", "--bootstrap-server", self.servers, "--delete", "--topic", topic)
@@ -64,8 +72,10 @@ class MartletCluster:
 
     def counts(self):
         """Returns the total numbers of requests and allocations so far."""
-        return (sum(value(node, REQUESTS) for node in self.nodes),
-                sum(allocations(self._counted(node)) for node in self.nodes))
+        return (
+            sum(value(node, REQUESTS) for node in self.nodes),
+            sum(allocations(self._counted(node)) for node in self.nodes),
+        )
 
 
 class ComparisonCluster:
@@ -83,8 +93,18 @@ class ComparisonCluster:
         pass
 
     def create(self, topic, load):
-        run("topics", "--bootstrap-server", self.servers, "--create", "--topic", topic, "--partitions",
-            str(load.partitions), "--replication-factor", str(load.replication))
+        run(
+            "topics",
+            "--bootstrap-server",
+            self.servers,
+            "--create",
+            "--topic",
+            topic,
+            "--partitions",
+            str(load.partitions),
+            "--replication-factor",
+            str(load.replication),
+        )
 
     delete = MartletCluster.delete
 
@@ -122,11 +142,22 @@ def _by_ready_batches(load, servers, topic):
 
 
 def _by_librdkafka(load, servers, topic, programs):
-    words = [f"bootstrap.servers={servers}", f"topic={topic}", f"records={load.records}",
-             f"size={load.size}", f"clients={load.clients}", f"rate={load.rate}", "log_level=0"]
+    words = [
+        f"bootstrap.servers={servers}",
+        f"topic={topic}",
+        f"records={load.records}",
+        f"size={load.size}",
+        f"clients={load.clients}",
+        f"rate={load.rate}",
+        "log_level=0",
+    ]
     if load.way != "fetch":
-        words += [f"acks={load.acks}", f"linger.ms={load.linger}", f"batch.size={load.batch}",
-                  f"compression.type={load.compression}"]
+        words += [
+            f"acks={load.acks}",
+            f"linger.ms={load.linger}",
+            f"batch.size={load.batch}",
+            f"compression.type={load.compression}",
+        ]
     done = subprocess.run([programs.client, load.way, *words], capture_output=True, text=True, timeout=LIMIT)
     if done.returncode != 0:
         raise AssertionError(done.stderr.strip()[-500:])
@@ -134,25 +165,50 @@ def _by_librdkafka(load, servers, topic, programs):
 
 
 def _by_swift_producer(load, servers, topic):
-    properties = {"acks": load.acks, "batch.size": load.batch, "linger.ms": load.linger,
-                  "compression.type": load.compression, "enable.idempotence": "false"}
+    properties = {
+        "acks": load.acks,
+        "batch.size": load.batch,
+        "linger.ms": load.linger,
+        "compression.type": load.compression,
+        "enable.idempotence": "false",
+    }
     done = run(
-        "producer-perf-test", "--bootstrap-server", servers, "--topic", topic, "--num-records",
-        str(load.records), "--record-size", str(load.size), "--throughput", str(load.rate or -1),
-        "--reporting-interval", "100",
+        "producer-perf-test",
+        "--bootstrap-server",
+        servers,
+        "--topic",
+        topic,
+        "--num-records",
+        str(load.records),
+        "--record-size",
+        str(load.size),
+        "--throughput",
+        str(load.rate or -1),
+        "--reporting-interval",
+        "100",
         *(word for item in properties.items() for word in ("--command-property", "=".join(map(str, item)))),
-        timeout=LIMIT)
+        timeout=LIMIT,
+    )
     *windows, last = done.stdout.strip().splitlines()
     return {
         "seconds": load.records / float(re.search(r"([0-9.]+) records/sec", last)[1]),
         "percentiles": {name: float(ms) for ms, name in re.findall(r"([0-9.]+) ms (50|95|99|99\.9)th", last)},
-        "timeline": [float(mib) * 1.048576 for mib in re.findall(r"\(([0-9.]+) MB/sec\)", "\n".join(windows))]}
+        "timeline": [float(mib) * 1.048576 for mib in re.findall(r"\(([0-9.]+) MB/sec\)", "\n".join(windows))],
+    }
 
 
 def _by_swift_consumer(load, servers, topic):
     done = run(
-        "consumer-perf-test", "--bootstrap-server", servers, "--topic", topic, "--num-records",
-        str(load.records), "--hide-header", timeout=LIMIT)
+        "consumer-perf-test",
+        "--bootstrap-server",
+        servers,
+        "--topic",
+        topic,
+        "--num-records",
+        str(load.records),
+        "--hide-header",
+        timeout=LIMIT,
+    )
     _, _, megabytes, rate, records, *_ = done.stdout.strip().split(", ")
     if int(records) < load.records:
         raise AssertionError(f"{records} of {load.records} records were read")
@@ -200,15 +256,19 @@ def catch_up(side, load, topic):
     admin = AdminClient({"bootstrap.servers": f"127.0.0.1:{side.nodes[0].port}"})
     before, began = sum(cpu(node.process.pid) for node in side.nodes[:-1]), time.monotonic()
     away.start()
-    while not all(len(p.isrs) == load.replication
-                  for p in admin.list_topics(topic, timeout=10).topics[topic].partitions.values()):
+    while not all(
+        len(p.isrs) == load.replication for p in admin.list_topics(topic, timeout=10).topics[topic].partitions.values()
+    ):
         if time.monotonic() - began > LIMIT:
             raise AssertionError("the follower does not catch up")
         time.sleep(0.005)
     seconds = time.monotonic() - began
     used = sum(cpu(pid) for pid in side.pids) - before
-    return {"MB/s": load.volume * 1e3 / seconds, "RSS MB": max(status(pid, "VmHWM") for pid in side.pids),
-            **costs(load, used)}
+    return {
+        "MB/s": load.volume * 1e3 / seconds,
+        "RSS MB": max(status(pid, "VmHWM") for pid in side.pids),
+        **costs(load, used),
+    }
 
 
 def count(load, programs):

@@ -32,15 +32,27 @@ class Brokers:
         described = run("features", "--bootstrap-controller", address, "describe", "--json")
         # Without Martlet's own features, the brokers get the longer session timeout of Apache Kafka.
         self.features = [
-            dict(Name=feature["name"], MinSupportedVersion=feature["supportedMinLevel"],
-                 MaxSupportedVersion=feature["supportedMaxLevel"])
-            for feature in json.loads(described.stdout)["features"] if not feature["name"].startswith("martlet")]
+            dict(
+                Name=feature["name"],
+                MinSupportedVersion=feature["supportedMinLevel"],
+                MaxSupportedVersion=feature["supportedMaxLevel"],
+            )
+            for feature in json.loads(described.stdout)["features"]
+            if not feature["name"].startswith("martlet")
+        ]
 
     def register(self, number):
         response = self.connection.ask(
-            "BrokerRegistration", 4, BrokerId=number, ClusterId=self.cluster.cluster_id, IncarnationId=os.urandom(16),
-            Rack=f"rack-{number % 3}", Listeners=[dict(Name="PLAINTEXT", Host="127.0.0.1", Port=1)],
-            Features=self.features, LogDirs=[os.urandom(16)])
+            "BrokerRegistration",
+            4,
+            BrokerId=number,
+            ClusterId=self.cluster.cluster_id,
+            IncarnationId=os.urandom(16),
+            Rack=f"rack-{number % 3}",
+            Listeners=[dict(Name="PLAINTEXT", Host="127.0.0.1", Port=1)],
+            Features=self.features,
+            LogDirs=[os.urandom(16)],
+        )
         assert response["ErrorCode"] == 0, response
         self.epochs[number] = response["BrokerEpoch"]
 
@@ -50,7 +62,8 @@ class Brokers:
         for number, epoch in self.epochs.items():
             began = time.monotonic()
             response = self.connection.ask(
-                "BrokerHeartbeat", 1, BrokerId=number, BrokerEpoch=epoch, CurrentMetadataOffset=2**40)
+                "BrokerHeartbeat", 1, BrokerId=number, BrokerEpoch=epoch, CurrentMetadataOffset=2**40
+            )
             longest = max(longest, time.monotonic() - began)
             assert response["ErrorCode"] == 0 and not response["IsFenced"], response
         return longest * 1000
@@ -67,8 +80,12 @@ def in_controller():
             brokers.register(100 + number)
         for topic in range(TOPICS):
             brokers.heartbeat()
-            response = brokers.connection.ask("CreateTopics", 7, TimeoutMs=30_000, Topics=[
-                dict(Name=f"topic-{topic}", NumPartitions=PARTITIONS_PER_TOPIC, ReplicationFactor=3)])
+            response = brokers.connection.ask(
+                "CreateTopics",
+                7,
+                TimeoutMs=30_000,
+                Topics=[dict(Name=f"topic-{topic}", NumPartitions=PARTITIONS_PER_TOPIC, ReplicationFactor=3)],
+            )
             assert response["Topics"][0]["ErrorCode"] == 0, response
         for number in range(BROKERS - NEW_BROKERS, BROKERS):
             brokers.register(100 + number)
@@ -76,8 +93,17 @@ def in_controller():
         settled = time.monotonic() + 3
         while time.monotonic() < settled:
             brokers.heartbeat()
-        run("configs", "--bootstrap-controller", address, "--alter", "--entity-type", "brokers", "--entity-default",
-            "--add-config", "balancer.request.rebalance=bench")
+        run(
+            "configs",
+            "--bootstrap-controller",
+            address,
+            "--alter",
+            "--entity-type",
+            "brokers",
+            "--entity-default",
+            "--add-config",
+            "balancer.request.rebalance=bench",
+        )
         began, slowest = time.monotonic(), 0
         while "balancerMoves" not in node.tail(5):
             assert time.monotonic() - began < LIMIT, f"no move started within {LIMIT} s"

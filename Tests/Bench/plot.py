@@ -32,7 +32,7 @@ class Scale:
         if is_logarithmic:
             self.least = math.floor(math.log10(min(values)))
             self.most = max(math.ceil(math.log10(most)), self.least + 1)
-            self.ticks = [10.0 ** n for n in range(self.least, self.most + 1)]
+            self.ticks = [10.0**n for n in range(self.least, self.most + 1)]
         else:
             step = 10 ** math.floor(math.log10(most or 1))
             step = next(s for s in (step / 5, step / 2, step, 2 * step) if most / s <= 6)
@@ -52,8 +52,10 @@ def _panel(panel):
     points = [point for _, line in panel.lines for point in line]
     x = Scale([p[0] for p in points], LEFT, WIDTH - RIGHT, "x" in panel.logarithmic)
     y = Scale([p[1] for p in points], HEIGHT - BOTTOM, TOP, "y" in panel.logarithmic)
-    out = [_text(LEFT, 20, panel.title, "start", 'font-weight="bold"'),
-           _text((LEFT + WIDTH - RIGHT) / 2, HEIGHT - 8, panel.x)]
+    out = [
+        _text(LEFT, 20, panel.title, "start", 'font-weight="bold"'),
+        _text((LEFT + WIDTH - RIGHT) / 2, HEIGHT - 8, panel.x),
+    ]
     for value in y.ticks:
         at = y.place(value)
         out.append(f'<path d="M{LEFT} {at:.1f}H{WIDTH - RIGHT}" stroke="#ddd"/>')
@@ -73,8 +75,10 @@ def _panel(panel):
 def draw(panels):
     """Returns an SVG document with all non-empty panels stacked vertically."""
     panels = [panel for panel in panels if panel.lines]
-    out = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{len(panels) * HEIGHT}" '
-           'font-family="sans-serif" font-size="12"><rect width="100%" height="100%" fill="white"/>']
+    out = [
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{len(panels) * HEIGHT}" '
+        'font-family="sans-serif" font-size="12"><rect width="100%" height="100%" fill="white"/>'
+    ]
     for number, panel in enumerate(panels):
         out.append(f'<g transform="translate(0 {number * HEIGHT})">')
         out += _panel(panel) + ["</g>"]
@@ -82,30 +86,55 @@ def draw(panels):
 
 
 # The x position of each percentile p, which is 1 / (1 - p).
-PERCENTILES = {"p50": 2, "p75": 4, "p90": 10, "p95": 20, "p99": 100, "p99.5": 200, "p99.9": 1e3, "p99.95": 2e3,
-               "p99.99": 1e4}
+PERCENTILES = {
+    "p50": 2,
+    "p75": 4,
+    "p90": 10,
+    "p95": 20,
+    "p99": 100,
+    "p99.5": 200,
+    "p99.9": 1e3,
+    "p99.95": 2e3,
+    "p99.99": 1e4,
+}
 
 
 def picture(rows):
     """Returns the SVG plot for the rows of a report."""
-    ticks = [(rare, name[1:] + " %") for name, rare in PERCENTILES.items()
-             if name in ("p50", "p90", "p99", "p99.9", "p99.99")]
+    ticks = [
+        (rare, name[1:] + " %")
+        for name, rare in PERCENTILES.items()
+        if name in ("p50", "p90", "p99", "p99.9", "p99.99")
+    ]
     latencies, speeds, curves = [], [], {"partitions": {}, "connections": {}}
     for row in rows:
         name = row["what"] if row.get("side") == "martlet" else f"{row['what']} ({row.get('side')})"
         runs = row.get("runs", [])
         if runs and row["is_steady"]:
-            latencies.append((name, [(rare, max(statistics.median(run[p] for run in runs), 0.01))
-                                     for p, rare in PERCENTILES.items()]))
+            latencies.append(
+                (
+                    name,
+                    [(rare, max(statistics.median(run[p] for run in runs), 0.01)) for p, rare in PERCENTILES.items()],
+                )
+            )
         elif runs and row["is_drawn"]:
             run = sorted(runs, key=lambda run: run["MB/s"])[len(runs) // 2]
             speeds.append((name, [(n / 10 + 0.1, speed) for n, speed in enumerate(run["timeline"])]))
         elif "held" in row:
             what, number, of = row["held"]
             curves[of].setdefault(what, []).append((number, row["median"]))
-    return draw([
-        Panel("Latency of steady loads, ms", "of the records are faster", latencies, ticks, "xy"),
-        Panel("Throughput, MB/s", "seconds", [line for line in speeds if len(line[1]) > 1]),
-        *(Panel("Processor time of a request, us", f"{of} that the broker holds", list(lines.items()),
-                logarithmic="x")
-          for of, lines in curves.items())])
+    return draw(
+        [
+            Panel("Latency of steady loads, ms", "of the records are faster", latencies, ticks, "xy"),
+            Panel("Throughput, MB/s", "seconds", [line for line in speeds if len(line[1]) > 1]),
+            *(
+                Panel(
+                    "Processor time of a request, us",
+                    f"{of} that the broker holds",
+                    list(lines.items()),
+                    logarithmic="x",
+                )
+                for of, lines in curves.items()
+            ),
+        ]
+    )

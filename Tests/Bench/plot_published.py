@@ -55,8 +55,10 @@ def bar_chart(title, rows):
             elements += [bar(LEFT, y, width, colours[series]), text(LEFT + width + 6, y + 11, value)]
             y += BAR_PITCH
         y += ROW_GAP
-    header = (f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{y}" viewBox="0 0 {WIDTH} {y}" '
-              f'font-family="sans-serif" font-size="13" fill="{TEXT_COLOUR}">')
+    header = (
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{y}" viewBox="0 0 {WIDTH} {y}" '
+        f'font-family="sans-serif" font-size="13" fill="{TEXT_COLOUR}">'
+    )
     return "\n".join([header, f"<title>{escape(title)}</title>", *elements, "</svg>"]) + "\n"
 
 

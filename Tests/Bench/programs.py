@@ -22,8 +22,14 @@ class Programs:
         self.client = build(directory, "client", "client.c", "-lrdkafka", "-lpthread")
         self.counted = build(directory, "counted.so", "counted.c", "-shared", "-fPIC")
         self._floor = build(
-            directory, "floor", "floor.c", "-I", os.path.join(CHECKSUMS, "include"),
-            os.path.join(CHECKSUMS, "crc32c.c"), "-lpthread")
+            directory,
+            "floor",
+            "floor.c",
+            "-I",
+            os.path.join(CHECKSUMS, "include"),
+            os.path.join(CHECKSUMS, "crc32c.c"),
+            "-lpthread",
+        )
 
     def floor(self, what, amount):
         """Runs floor.c, which measures the machine's minimum cost of an operation.
@@ -34,6 +40,6 @@ class Programs:
         if what in ("produce", "batched", "replicas"):
             prefault_memory(amount / 1e3 * (3 if what == "replicas" else 1))
         done = subprocess.run(
-            [self._floor, what, self.directory, str(amount)], check=True, timeout=120,
-            capture_output=True, text=True)
+            [self._floor, what, self.directory, str(amount)], check=True, timeout=120, capture_output=True, text=True
+        )
         return json.loads(done.stdout)["p99" if what == "sync" else "cpu"]

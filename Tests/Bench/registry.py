@@ -18,10 +18,11 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
 sys.path.insert(0, HERE)
 
+from confluent_kafka import Producer  # noqa: E402
+
 import counts  # noqa: E402
 import frames  # noqa: E402
 from cluster import Cluster, batch  # noqa: E402
-from confluent_kafka import Producer  # noqa: E402
 from report import Report  # noqa: E402
 from schema_registry import FAST_GROUPS, Registry, record_schema  # noqa: E402
 
@@ -65,8 +66,10 @@ def lookups(table, runs):
         cluster.start()
         for size in SIZES:
             fill(cluster, f"schemas-{size}", (f"subject-{n}" for n in range(size)))
-        small, large = (Registry(cluster, n, kafkastore_topic=f"schemas-{size}", schema_registry_group_id=size)
-                        for n, size in enumerate(SIZES))
+        small, large = (
+            Registry(cluster, n, kafkastore_topic=f"schemas-{size}", schema_registry_group_id=size)
+            for n, size in enumerate(SIZES)
+        )
         with small, large:
             times = [(look_up(small, SIZES[0]), look_up(large, SIZES[1])) for _ in range(max(runs, 3))]
     for size, figures in zip(SIZES, zip(*times)):
@@ -78,22 +81,33 @@ def lookups(table, runs):
 
 def framed_records(count, size, in_header):
     """A batch of records whose values have the schema ID 1."""
+
     def field(data):
         return frames.varint(len(data) << 1) + data
 
     identifier = b"\0\0\0\0\1"
     value = b"x" * size if in_header else identifier + b"x" * (size - len(identifier))
     headers = b"\2" + field(b"__value_schema_id") + field(identifier) if in_header else b"\0"
-    return batch(b"".join(
-        field(b"\0\0" + frames.varint(number << 1) + b"\1" + field(value) + headers) for number in range(count)), count)
+    return batch(
+        b"".join(
+            field(b"\0\0" + frames.varint(number << 1) + b"\1" + field(value) + headers) for number in range(count)
+        ),
+        count,
+    )
 
 
 def validation(table, _):
     """Counts the broker's instructions for the same requests to one topic, with validation off and on."""
-    batches = {"1 record of 100 B": framed_records(1, 100, False), "64 records of 1 kB": framed_records(64, 1000, False),
-               "150 records of 100 B": framed_records(150, 100, False), "64 records of 1 kB, header": framed_records(64, 1000, True)}
-    with tempfile.TemporaryDirectory(prefix="martlet-counts-") as directory, \
-            Cluster(1, broker_session_timeout_ms=120_000, broker_heartbeat_interval_ms=20_000) as cluster:
+    batches = {
+        "1 record of 100 B": framed_records(1, 100, False),
+        "64 records of 1 kB": framed_records(64, 1000, False),
+        "150 records of 100 B": framed_records(150, 100, False),
+        "64 records of 1 kB, header": framed_records(64, 1000, True),
+    }
+    with (
+        tempfile.TemporaryDirectory(prefix="martlet-counts-") as directory,
+        Cluster(1, broker_session_timeout_ms=120_000, broker_heartbeat_interval_ms=20_000) as cluster,
+    ):
         counter, node = counts.Instructions(directory), cluster.nodes[1]
         node.binary, node.prefix = counter.binary, counter.prefix
         cluster.start(timeout=120)
@@ -110,11 +124,14 @@ def validation(table, _):
             def send():
                 for turn in range(counts.EACH):
                     connections[turn % 2].ask(request)
+
             send()
             return statistics.median(counter.window(send) for _ in range(counter.windows))
 
-        overheads = {name: 100 * (cost(frames.produce("checked", data)) / cost(frames.produce("trusted", data)) - 1)
-                     for name, data in batches.items()}
+        overheads = {
+            name: 100 * (cost(frames.produce("checked", data)) / cost(frames.produce("trusted", data)) - 1)
+            for name, data in batches.items()
+        }
     for name, percent in overheads.items():
         table.row(f"schema validation: {name}", percent, "% instr.", f"<= {OVERHEAD_PERCENT_MAX}", digits=1)
     assert max(overheads.values()) <= OVERHEAD_PERCENT_MAX, "schema ID validation costs too many instructions"

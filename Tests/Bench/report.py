@@ -64,17 +64,31 @@ class Report:
         sync = median([run["sync p99"] for run in runs if "sync p99" in run])
         if sync is not None:
             print(f"  the p99 latency of fdatasync was {short(sync)} ms")
-        row = {"what": cell.name, "side": side, "median": middle, "runs": runs,
-               "is_drawn": cell.is_drawn, "is_steady": cell.load.rate > 0}
+        row = {
+            "what": cell.name,
+            "side": side,
+            "median": middle,
+            "runs": runs,
+            "is_drawn": cell.is_drawn,
+            "is_steady": cell.load.rate > 0,
+        }
         self.rows.append(row)
 
     def ratio(self, name, ours, theirs):
         """Prints the ratio of Martlet's figures to those of the comparison cluster."""
-        pairs = {c: (median([r[c] for r in ours if r.get(c) is not None]),
-                     median([r[c] for r in theirs if r.get(c) is not None])) for c in COLUMNS}
+        pairs = {
+            c: (
+                median([r[c] for r in ours if r.get(c) is not None]),
+                median([r[c] for r in theirs if r.get(c) is not None]),
+            )
+            for c in COLUMNS
+        }
         ratios = {c: a / b if a is not None and b else None for c, (a, b) in pairs.items()}
-        print("  ours / theirs".ljust(WIDE) + "".join(
-            (f"x {short(r)}" if r is not None else "-").rjust(NARROW) for r in ratios.values()), flush=True)
+        print(
+            "  ours / theirs".ljust(WIDE)
+            + "".join((f"x {short(r)}" if r is not None else "-").rjust(NARROW) for r in ratios.values()),
+            flush=True,
+        )
         self.rows.append({"what": name, "side": "ratio", "median": ratios})
 
     def row(self, name, values, unit, target="", digits=2, **more):
@@ -84,8 +98,18 @@ class Report:
         figures = [statistics.median(values), min(values), max(values)]
         text = "".join(f"{figure:{NARROW}.{digits}f}" for figure in figures)
         print(f"{name:{WIDE}}{text}{unit:>{NARROW}}{target:>{NARROW}}", flush=True)
-        self.rows.append({"what": name, "median": figures[0], "least": figures[1], "most": figures[2],
-                          "values": values, "unit": unit, "asked": target, **more})
+        self.rows.append(
+            {
+                "what": name,
+                "median": figures[0],
+                "least": figures[1],
+                "most": figures[2],
+                "values": values,
+                "unit": unit,
+                "asked": target,
+                **more,
+            }
+        )
 
     def failed(self, name, error):
         reason = " ".join(str(error).split())[:300] or type(error).__name__

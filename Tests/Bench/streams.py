@@ -30,15 +30,22 @@ KEYS = 10_000
 VALUES = "a" * 100, "b" * 100
 # The defaults of the two libraries differ, so the benchmark sets everything that affects batching.
 SETTINGS = {
-    "group.protocol": "streams", "processing.guarantee": "at_least_once", "num.stream.threads": 1,
-    "commit.interval.ms": 1000, "statestore.cache.max.bytes": 10 << 20, "producer.linger.ms": 100,
-    "producer.batch.size": 64 << 10, "consumer.fetch.max.bytes": 8 << 20, "consumer.fetch.max.wait.ms": 100,
+    "group.protocol": "streams",
+    "processing.guarantee": "at_least_once",
+    "num.stream.threads": 1,
+    "commit.interval.ms": 1000,
+    "statestore.cache.max.bytes": 10 << 20,
+    "producer.linger.ms": 100,
+    "producer.batch.size": 64 << 10,
+    "consumer.fetch.max.bytes": 8 << 20,
+    "consumer.fetch.max.wait.ms": 100,
     "max.poll.interval.ms": TIMEOUT * 1000,
     # A resumed process has outdated lags. Without idling, it can read one side of the join first and miss matches.
-    "max.task.idle.ms": TIMEOUT * 1000}
+    "max.task.idle.ms": TIMEOUT * 1000,
+}
 # Lines of ten words from a vocabulary of 10,000 with a Zipf distribution.
 WORDS = random.Random(1).choices([f"word{n}" for n in range(KEYS)], [1 / (n + 1) for n in range(KEYS)], k=100_000)
-LINES = [" ".join(WORDS[start:start + 10]) for start in range(0, len(WORDS), 10)]
+LINES = [" ".join(WORDS[start : start + 10]) for start in range(0, len(WORDS), 10)]
 
 
 @dataclass(frozen=True)
@@ -56,15 +63,24 @@ WORKLOADS = [
     Workload("word-count", 60_000, lambda n: ("in", n % KEYS, LINES[n % len(LINES)]), False),
     Workload("windowed-count", 500_000, lambda n: ("in", n % KEYS, VALUES[0]), False),
     # A key recurs after 20 s, which is outside the window.
-    Workload("join", 150_000, lambda n: (("in", "other")[n % 2], n // 2 % KEYS, VALUES[n % 2]), True)]
+    Workload("join", 150_000, lambda n: (("in", "other")[n % 2], n // 2 % KEYS, VALUES[n % 2]), True),
+]
 
 
 def write(cluster, records):
     """Writes (topic, key number, value, timestamp) tuples, and waits for their acknowledgements."""
     errors = []
-    producer = Producer({
-        "bootstrap.servers": cluster.bootstrap, "enable.idempotence": True, "linger.ms": 50, "batch.size": 64 << 10,
-        "delivery.report.only.error": True, "on_delivery": lambda error, _: errors.append(error), "log_level": 0})
+    producer = Producer(
+        {
+            "bootstrap.servers": cluster.bootstrap,
+            "enable.idempotence": True,
+            "linger.ms": 50,
+            "batch.size": 64 << 10,
+            "delivery.report.only.error": True,
+            "on_delivery": lambda error, _: errors.append(error),
+            "log_level": 0,
+        }
+    )
     for count, (topic, key, value, timestamp) in enumerate(records, 1):
         producer.produce(topic, value, str(key), key % PARTITIONS, timestamp=timestamp)
         # The producer's queue holds 100,000 records.
@@ -80,12 +96,26 @@ class Application:
     def __init__(self, cleanup, cluster, name, workload, properties, command=None):
         self.name, self.input = name, properties["test.input"]
         cluster.create_topic(f"{name}-out", PARTITIONS)
-        self.client = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": name, "log_level": 0,
-                                "enable.auto.commit": False, "fetch.wait.max.ms": 10})
+        self.client = Consumer(
+            {
+                "bootstrap.servers": cluster.bootstrap,
+                "group.id": name,
+                "log_level": 0,
+                "enable.auto.commit": False,
+                "fetch.wait.max.ms": 10,
+            }
+        )
         cleanup.callback(self.client.close)
-        self.instance = Instance(workload, {
-            "application.id": name, "bootstrap.servers": cluster.bootstrap,
-            "state.dir": os.path.join(cluster.directory, name), **properties}, command)
+        self.instance = Instance(
+            workload,
+            {
+                "application.id": name,
+                "bootstrap.servers": cluster.bootstrap,
+                "state.dir": os.path.join(cluster.directory, name),
+                **properties,
+            },
+            command,
+        )
         cleanup.callback(self.instance.kill)
         self.instance.wait_line("state running")
 
@@ -108,8 +138,10 @@ class Application:
             partitions = [TopicPartition(topic, number) for number in range(PARTITIONS)]
             # The last record of each partition of a join waits for the other input, and so for the next round.
             ends = [self.end_offset(partition) - topic.endswith("-other") for partition in partitions]
-            self.wait(f"commit {topic}", lambda: ends == [
-                max(partition.offset, 0) for partition in self.client.committed(partitions, TIMEOUT)])
+            self.wait(
+                f"commit {topic}",
+                lambda: ends == [max(partition.offset, 0) for partition in self.client.committed(partitions, TIMEOUT)],
+            )
 
     def process_round(self):
         """Returns the CPU seconds and the peak resident megabytes with which the waiting input is processed."""
@@ -150,7 +182,8 @@ def measure_workload(workload, commands, runs, scale):
             cluster.create_topic(f"bench-{suffix}", PARTITIONS)
         applications = {
             side: Application(cleanup, cluster, side, workload.name, {**SETTINGS, "test.input": "bench"}, command)
-            for side, command in commands.items()}
+            for side, command in commands.items()
+        }
         for application in applications.values():
             application.suspend()
         for first in range(0, total, count):
@@ -199,8 +232,9 @@ def recover(report, runs, megabytes):
     seconds, restored = [], []
     with broker() as (cluster, cleanup):
         cluster.create_topic("bench-in", PARTITIONS)
-        application = Application(cleanup, cluster, "recovery", "table", {
-            "processing.guarantee": "exactly_once_v2", "test.input": "bench"})
+        application = Application(
+            cleanup, cluster, "recovery", "table", {"processing.guarantee": "exactly_once_v2", "test.input": "bench"}
+        )
         write(cluster, records(range(rows)))
         application.wait_for_commit()
         for _ in range(runs):
@@ -213,7 +247,8 @@ def recover(report, runs, megabytes):
             application.wait_for_commit()
             seconds.append(time.monotonic() - began)
             application.instance.wait_line("state running")
-            restored.append(sum(int(line.split()[-1]) for line in application.instance.lines
-                                if line.startswith("restored ")))
+            restored.append(
+                sum(int(line.split()[-1]) for line in application.instance.lines if line.startswith("restored "))
+            )
     report.row(f"streams: resume after kill -9, {megabytes} MB of state", seconds, "s", "2")
     report.row("streams: changelog records restored", restored, "", f"of {rows}", digits=0)

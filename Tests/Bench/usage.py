@@ -62,8 +62,11 @@ def prefault_memory(gigabytes):
 
 def value(node, name):
     """Returns the sum of all series of a metric."""
-    return sum(float(line.split()[-1]) for line in node.metrics().splitlines()
-               if line.startswith(name + "{") or line.startswith(name + " "))
+    return sum(
+        float(line.split()[-1])
+        for line in node.metrics().splitlines()
+        if line.startswith(name + "{") or line.startswith(name + " ")
+    )
 
 
 def allocations(path):
@@ -86,9 +89,24 @@ def system_calls(pids):
     control, requested = os.pipe()
     response, answered = os.pipe()
     perf = subprocess.Popen(
-        ["perf", "stat", "-x", ",", "-e", "raw_syscalls:sys_enter", "--delay=-1",
-         "--control", f"fd:{control},{answered}", "-p", ",".join(map(str, pids))],
-        pass_fds=(control, answered), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+        [
+            "perf",
+            "stat",
+            "-x",
+            ",",
+            "-e",
+            "raw_syscalls:sys_enter",
+            "--delay=-1",
+            "--control",
+            f"fd:{control},{answered}",
+            "-p",
+            ",".join(map(str, pids)),
+        ],
+        pass_fds=(control, answered),
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.PIPE,
+        text=True,
+    )
     os.close(control)
     os.close(answered)
     try:

@@ -34,9 +34,15 @@ def librdkafka(bootstrap, source, target):
     producer = Producer({**common, "transactional.id": target, "transaction.timeout.ms": TRANSACTION, "linger.ms": 0})
     # This must come first: it completes the previous process's transaction, so the committed offsets are final.
     producer.init_transactions(TIMEOUT)
-    consumer = Consumer({
-        **common, "group.id": target, "isolation.level": "read_committed", "enable.auto.commit": False,
-        "auto.offset.reset": "earliest"})
+    consumer = Consumer(
+        {
+            **common,
+            "group.id": target,
+            "isolation.level": "read_committed",
+            "enable.auto.commit": False,
+            "auto.offset.reset": "earliest",
+        }
+    )
     consumer.assign(consumer.committed([TopicPartition(source, n) for n in range(PARTITIONS)], TIMEOUT))
     while next_turn():
         batch = [message for message in consumer.consume(BATCH, 0.1) if not message.error()]
@@ -47,7 +53,8 @@ def librdkafka(bootstrap, source, target):
             producer.produce(target, message.value(), partition=message.partition())
         ends = {message.partition(): message.offset() + 1 for message in batch}
         producer.send_offsets_to_transaction(
-            [TopicPartition(source, *end) for end in ends.items()], consumer.consumer_group_metadata(), TIMEOUT)
+            [TopicPartition(source, *end) for end in ends.items()], consumer.consumer_group_metadata(), TIMEOUT
+        )
         producer.commit_transaction(TIMEOUT)
 
 
@@ -57,12 +64,16 @@ def kafka_python(bootstrap, source, target):
 
     common = {"bootstrap_servers": bootstrap.split(","), "request_timeout_ms": REQUEST}
     producer = KafkaProducer(
-        **common, transactional_id=target, transaction_timeout_ms=TRANSACTION, acks="all",
-        max_block_ms=TIMEOUT * 1000)
+        **common, transactional_id=target, transaction_timeout_ms=TRANSACTION, acks="all", max_block_ms=TIMEOUT * 1000
+    )
     producer.init_transactions()
     consumer = KafkaConsumer(
-        **common, group_id=target, isolation_level="read_committed", enable_auto_commit=False,
-        auto_offset_reset="earliest")
+        **common,
+        group_id=target,
+        isolation_level="read_committed",
+        enable_auto_commit=False,
+        auto_offset_reset="earliest",
+    )
     consumer.assign([TopicPartition(source, n) for n in range(PARTITIONS)])
     while next_turn():
         batches = consumer.poll(100, max_records=BATCH)
@@ -84,8 +95,12 @@ async def copy_with_aiokafka(bootstrap, source, target):
     producer = AIOKafkaProducer(**common, transactional_id=target, transaction_timeout_ms=TRANSACTION)
     await producer.start()
     consumer = AIOKafkaConsumer(
-        **common, group_id=target, isolation_level="read_committed", enable_auto_commit=False,
-        auto_offset_reset="earliest")
+        **common,
+        group_id=target,
+        isolation_level="read_committed",
+        enable_auto_commit=False,
+        auto_offset_reset="earliest",
+    )
     consumer.assign([TopicPartition(source, n) for n in range(PARTITIONS)])
     await consumer.start()
     while next_turn():

@@ -45,9 +45,14 @@ class GroupCase(unittest.TestCase):
         from confluent_kafka import Consumer
 
         wanted = {
-            "bootstrap.servers": self.cluster.bootstrap, "group.id": group,
-            "auto.offset.reset": "earliest", "enable.auto.commit": False,
-            "session.timeout.ms": 6000, "heartbeat.interval.ms": 500, **more}
+            "bootstrap.servers": self.cluster.bootstrap,
+            "group.id": group,
+            "auto.offset.reset": "earliest",
+            "enable.auto.commit": False,
+            "session.timeout.ms": 6000,
+            "heartbeat.interval.ms": 500,
+            **more,
+        }
         # A value of None removes a setting, because some settings apply to only one group protocol.
         consumer = Consumer({name: value for name, value in wanted.items() if value is not None})
         consumer.subscribe([topic])

@@ -27,11 +27,21 @@ def librdkafka(bootstrap, group, topic, protocol, session, instance=None):
     from confluent_kafka import Consumer, KafkaException
 
     settings = {
-        "bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest",
-        "enable.auto.commit": False, "group.protocol": protocol, "topic.metadata.refresh.interval.ms": 1000}
+        "bootstrap.servers": bootstrap,
+        "group.id": group,
+        "auto.offset.reset": "earliest",
+        "enable.auto.commit": False,
+        "group.protocol": protocol,
+        "topic.metadata.refresh.interval.ms": 1000,
+    }
     if protocol == "classic":
-        settings.update({"session.timeout.ms": session, "heartbeat.interval.ms": HEARTBEAT,
-                         "partition.assignment.strategy": "range"})
+        settings.update(
+            {
+                "session.timeout.ms": session,
+                "heartbeat.interval.ms": HEARTBEAT,
+                "partition.assignment.strategy": "range",
+            }
+        )
     if instance:
         settings["group.instance.id"] = instance
     consumer = Consumer(settings)
@@ -55,9 +65,15 @@ def kafka_python(bootstrap, group, topic, _, session):
     from kafka.errors import KafkaError
 
     consumer = KafkaConsumer(
-        topic, bootstrap_servers=bootstrap.split(","), group_id=group, auto_offset_reset="earliest",
-        enable_auto_commit=False, session_timeout_ms=session, heartbeat_interval_ms=HEARTBEAT,
-        partition_assignment_strategy=[RangePartitionAssignor])
+        topic,
+        bootstrap_servers=bootstrap.split(","),
+        group_id=group,
+        auto_offset_reset="earliest",
+        enable_auto_commit=False,
+        session_timeout_ms=session,
+        heartbeat_interval_ms=HEARTBEAT,
+        partition_assignment_strategy=[RangePartitionAssignor],
+    )
     while not ending:
         try:
             batches = consumer.poll(200)
@@ -81,9 +97,15 @@ async def read_with_aiokafka(bootstrap, group, topic, _, session):
     from aiokafka.errors import KafkaError
 
     consumer = AIOKafkaConsumer(
-        topic, bootstrap_servers=bootstrap, group_id=group, auto_offset_reset="earliest",
-        enable_auto_commit=False, session_timeout_ms=session, heartbeat_interval_ms=HEARTBEAT,
-        partition_assignment_strategy=(RangePartitionAssignor,))
+        topic,
+        bootstrap_servers=bootstrap,
+        group_id=group,
+        auto_offset_reset="earliest",
+        enable_auto_commit=False,
+        session_timeout_ms=session,
+        heartbeat_interval_ms=HEARTBEAT,
+        partition_assignment_strategy=(RangePartitionAssignor,),
+    )
     await consumer.start()
     while not ending:
         try:

@@ -28,9 +28,25 @@ LEFT_OUT = {
 # With any broker, a consumer whose topic was deleted hangs when it is destroyed (librdkafka issue 4362). The subtests
 # of 0113 that are not affected run one by one. Test 0098 occasionally hits the same bug: its log ends with "partition
 # count changed from 1 to 0", and it fails after six minutes.
-PARTS = {"0113": [
-    "b_subscribe", "c_subscribe", "d_change", "e_change", "f_assign", "g_incremental", "k_add", "l_unsubscribe",
-    "m_unsubscribe", "o_java", "s_subscribe", "t_max", "u_multiple", "v_commit", "x_incremental"]}
+PARTS = {
+    "0113": [
+        "b_subscribe",
+        "c_subscribe",
+        "d_change",
+        "e_change",
+        "f_assign",
+        "g_incremental",
+        "k_add",
+        "l_unsubscribe",
+        "m_unsubscribe",
+        "o_java",
+        "s_subscribe",
+        "t_max",
+        "u_multiple",
+        "v_commit",
+        "x_incremental",
+    ]
+}
 
 
 def fetch(directory):
@@ -42,8 +58,15 @@ def fetch(directory):
     os.makedirs(os.path.join(lists, "partial"), exist_ok=True)
     with open(os.path.join(directory, "sources.list"), "w") as file:
         file.write(ARCHIVE)
-    options = ["-qq", "-o", f"Dir::Etc::SourceList={file.name}", "-o", "Dir::Etc::SourceParts=/dev/null",
-               "-o", f"Dir::State::Lists={lists}"]
+    options = [
+        "-qq",
+        "-o",
+        f"Dir::Etc::SourceList={file.name}",
+        "-o",
+        "Dir::Etc::SourceParts=/dev/null",
+        "-o",
+        f"Dir::State::Lists={lists}",
+    ]
     for command in (["update"], ["source", "--download-only", "librdkafka"]):
         subprocess.run(["apt-get", *options, *command], cwd=directory, check=True)
     archive = glob.glob(os.path.join(directory, "librdkafka_*.orig.tar.*"))[0]
@@ -69,8 +92,12 @@ def build(sources):
         file.write(f'#!/bin/sh\nexec java -cp "$CLASSPATH:{home}/libs/*" "$@"\n')
     os.chmod(script, 0o755)
     tests = os.path.join(sources, "tests")
-    steps = [(sources, ["make", "-C", "src"]), (sources, ["make", "-C", "src-cpp"]), (tests, ["make", "build"]),
-             (tests, ["make", "java", f"KAFKA_PATH={home}"])]
+    steps = [
+        (sources, ["make", "-C", "src"]),
+        (sources, ["make", "-C", "src-cpp"]),
+        (tests, ["make", "build"]),
+        (tests, ["make", "java", f"KAFKA_PATH={home}"]),
+    ]
     if not os.path.exists(os.path.join(sources, "config.h")):
         steps.insert(0, (sources, ["./configure", "--disable-syslog"]))
     with open(os.path.join(sources, "build.log"), "w") as log:
@@ -87,8 +114,12 @@ def run_test(tests, environment, test, part=""):
     with open(path, "w") as log:
         # Run the tests one at a time (-p1), because parallel tests close each other's sockets.
         done = subprocess.run(
-            ["./test-runner", "-L", "-p1"], cwd=tests, stdout=log, stderr=log,
-            env={**environment, "TESTS": test, "SUBTESTS": part})
+            ["./test-runner", "-L", "-p1"],
+            cwd=tests,
+            stdout=log,
+            stderr=log,
+            env={**environment, "TESTS": test, "SUBTESTS": part},
+        )
     with open(path, errors="replace") as log:
         for line in log:
             if "TEST FAILURE" in line:
@@ -107,10 +138,13 @@ def main():
     for test, reason in LEFT_OUT.items():
         print(f"{test}: skipped, it {reason}")
     with Cluster(
-            3, num_partitions=4, auto_create_topics_enable="true",
-            replica_selector_class="org.apache.kafka.common.replica.RackAwareReplicaSelector",
-            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            allow_everyone_if_no_acl_found="true") as cluster:
+        3,
+        num_partitions=4,
+        auto_create_topics_enable="true",
+        replica_selector_class="org.apache.kafka.common.replica.RackAwareReplicaSelector",
+        authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        allow_everyone_if_no_acl_found="true",
+    ) as cluster:
         for number, node in cluster.nodes.items():
             node.properties["broker.rack"] = f"RACK{number}"
             node.write_config()
@@ -118,12 +152,21 @@ def main():
         with open(os.path.join(tests, "test.conf"), "w") as file:
             file.write(f"metadata.broker.list={cluster.bootstrap}\ntest.timeout.multiplier=3\ntest.topic.random=true\n")
         environment = {
-            **os.environ, "KAFKA_PATH": home, "BROKERS": cluster.bootstrap, "TEST_KAFKA_VERSION": "3.4.0",
-            "LD_LIBRARY_PATH": "../src:../src-cpp", "TESTS_SKIP": ",".join([*LEFT_OUT, *PARTS])}
+            **os.environ,
+            "KAFKA_PATH": home,
+            "BROKERS": cluster.bootstrap,
+            "TEST_KAFKA_VERSION": "3.4.0",
+            "LD_LIBRARY_PATH": "../src:../src-cpp",
+            "TESTS_SKIP": ",".join([*LEFT_OUT, *PARTS]),
+        }
         passed = [run_test(tests, environment, test) for test in chosen or [""] if test not in PARTS]
         environment["TESTS_SKIP"] = ""
-        passed += [run_test(tests, environment, test, part)
-                   for test, parts in PARTS.items() if not chosen or test in chosen for part in parts]
+        passed += [
+            run_test(tests, environment, test, part)
+            for test, parts in PARTS.items()
+            if not chosen or test in chosen
+            for part in parts
+        ]
     sys.exit(0 if all(passed) else 1)
 
 

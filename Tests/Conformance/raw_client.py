@@ -12,8 +12,9 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 import independent_codec as codec  # noqa: E402
 
 MESSAGES = codec.load(("WireMessages",))
-API_NAMES = {message["key"]: name.removesuffix("Request")
-             for name, message in MESSAGES.items() if message["kind"] == "request"}
+API_NAMES = {
+    message["key"]: name.removesuffix("Request") for name, message in MESSAGES.items() if message["kind"] == "request"
+}
 
 
 def is_flexible(message, version):
@@ -30,7 +31,9 @@ def frame(api, version, **fields):
 
 def decode(api, version, response):
     message = MESSAGES[f"{api}Response"]
-    return codec.decode(message, response[5 if is_flexible(message, version) and api != "ApiVersions" else 4:], version)
+    return codec.decode(
+        message, response[5 if is_flexible(message, version) and api != "ApiVersions" else 4 :], version
+    )
 
 
 def zigzag(value):
@@ -98,16 +101,38 @@ class RawClient:
 
     def create_topic(self, name, partitions=1, **configs):
         """Creates a topic, waits until this broker leads all its partitions, and returns its id."""
-        result, = self.call("CreateTopics", 7, TimeoutMs=30000, Topics=[{
-            "Name": name, "NumPartitions": partitions, "ReplicationFactor": 1,
-            "Configs": [{"Name": key.replace("_", "."), "Value": value} for key, value in configs.items()]}])["Topics"]
+        (result,) = self.call(
+            "CreateTopics",
+            7,
+            TimeoutMs=30000,
+            Topics=[
+                {
+                    "Name": name,
+                    "NumPartitions": partitions,
+                    "ReplicationFactor": 1,
+                    "Configs": [{"Name": key.replace("_", "."), "Value": value} for key, value in configs.items()],
+                }
+            ],
+        )["Topics"]
         assert result["ErrorCode"] == 0, result
         latest = [{"Name": name, "Partitions": [{"PartitionIndex": n, "Timestamp": -1} for n in range(partitions)]}]
-        until(lambda: all(partition["ErrorCode"] == 0 for partition in self.call(
-            "ListOffsets", 5, ReplicaId=-1, Topics=latest)["Topics"][0]["Partitions"]), f"{name} has a leader")
+        until(
+            lambda: all(
+                partition["ErrorCode"] == 0
+                for partition in self.call("ListOffsets", 5, ReplicaId=-1, Topics=latest)["Topics"][0]["Partitions"]
+            ),
+            f"{name} has a leader",
+        )
         return result["TopicId"]
 
     def produce(self, topic, batches):
         """Sends (partition, batch) pairs in one request and returns the partition responses."""
-        return self.call("Produce", 8, Acks=-1, TimeoutMs=100000, TopicData=[{"Name": topic, "PartitionData": [
-            {"Index": index, "Records": data} for index, data in batches]}])["Responses"][0]["PartitionResponses"]
+        return self.call(
+            "Produce",
+            8,
+            Acks=-1,
+            TimeoutMs=100000,
+            TopicData=[
+                {"Name": topic, "PartitionData": [{"Index": index, "Records": data} for index, data in batches]}
+            ],
+        )["Responses"][0]["PartitionResponses"]

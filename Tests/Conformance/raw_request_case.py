@@ -1,7 +1,7 @@
 """The shared fixture of tests that send raw requests to a group coordinator, for cases that clients do not expose."""
 
-from group_case import GroupCase
 from cluster import run
+from group_case import GroupCase
 from wire import Connection
 
 NONE, LOADING, NOT_AVAILABLE, NOT_COORDINATOR, UNSUPPORTED_VERSION = 0, 14, 15, 16, 35
@@ -12,7 +12,8 @@ ANONYMOUS = "User:ANONYMOUS"
 class RawRequestCase(GroupCase):
     PROPERTIES = GroupCase.PROPERTIES | {
         "authorizer_class_name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "allow_everyone_if_no_acl_found": "true"}
+        "allow_everyone_if_no_acl_found": "true",
+    }
 
     def setUp(self):
         self.name = self.id().split(".")[-1].replace("test_", "")
@@ -41,6 +42,7 @@ class RawRequestCase(GroupCase):
             response = found["answer"]
             reported = response["Groups"][0] if "Groups" in response else response
             return reported["ErrorCode"] not in (LOADING, NOT_AVAILABLE, NOT_COORDINATOR)
+
         self.until(is_successful, f"{api} succeeds")
         return found["answer"]
 

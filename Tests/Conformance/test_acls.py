@@ -6,8 +6,8 @@ import time
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from group_case import RECORDS, GroupCase  # noqa: E402
 from cluster import run  # noqa: E402
+from group_case import RECORDS, GroupCase  # noqa: E402
 from wire import Connection  # noqa: E402
 
 # The principal of clients on a plaintext listener.
@@ -17,7 +17,8 @@ ANONYMOUS = "User:ANONYMOUS"
 class Acls(GroupCase):
     PROPERTIES = GroupCase.PROPERTIES | {
         "authorizer_class_name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "allow_everyone_if_no_acl_found": "true"}
+        "allow_everyone_if_no_acl_found": "true",
+    }
 
     def tool(self, *arguments, check=True):
         return run("acls", "--bootstrap-server", self.cluster.bootstrap, *arguments, check=check)
@@ -39,58 +40,109 @@ class Acls(GroupCase):
 
     def test_librdkafka_creates_describes_and_deletes_acls(self):
         from confluent_kafka.admin import (
-            AclBinding, AclBindingFilter, AclOperation, AclPermissionType, AdminClient,
-            ResourcePatternType, ResourceType)
+            AclBinding,
+            AclBindingFilter,
+            AclOperation,
+            AclPermissionType,
+            AdminClient,
+            ResourcePatternType,
+            ResourceType,
+        )
 
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
 
         def rule(name, pattern, operation):
-            return AclBinding(
-                ResourceType.TOPIC, name, pattern, "User:ann", "*", operation, AclPermissionType.ALLOW)
+            return AclBinding(ResourceType.TOPIC, name, pattern, "User:ann", "*", operation, AclPermissionType.ALLOW)
 
-        rules = [rule("rd-exact", ResourcePatternType.LITERAL, AclOperation.READ),
-                 rule("rd-", ResourcePatternType.PREFIXED, AclOperation.WRITE),
-                 rule("other", ResourcePatternType.LITERAL, AclOperation.WRITE)]
+        rules = [
+            rule("rd-exact", ResourcePatternType.LITERAL, AclOperation.READ),
+            rule("rd-", ResourcePatternType.PREFIXED, AclOperation.WRITE),
+            rule("other", ResourcePatternType.LITERAL, AclOperation.WRITE),
+        ]
         for future in admin.create_acls(rules).values():
             self.assertIsNone(future.result(10))
         matching = AclBindingFilter(
-            ResourceType.TOPIC, "rd-exact", ResourcePatternType.MATCH, None, None, AclOperation.ANY,
-            AclPermissionType.ANY)
+            ResourceType.TOPIC,
+            "rd-exact",
+            ResourcePatternType.MATCH,
+            None,
+            None,
+            AclOperation.ANY,
+            AclPermissionType.ANY,
+        )
         self.eventually(lambda: set(admin.describe_acls(matching).result(10)) == set(rules[:2]))
         (removed,) = admin.delete_acls([matching]).values()
         self.assertEqual(set(removed.result(10)), set(rules[:2]))
         self.eventually(lambda: admin.describe_acls(matching).result(10) == [])
-        for future in admin.delete_acls([AclBindingFilter(
-                ResourceType.TOPIC, "other", ResourcePatternType.LITERAL, None, None, AclOperation.ANY,
-                AclPermissionType.ANY)]).values():
+        for future in admin.delete_acls(
+            [
+                AclBindingFilter(
+                    ResourceType.TOPIC,
+                    "other",
+                    ResourcePatternType.LITERAL,
+                    None,
+                    None,
+                    AclOperation.ANY,
+                    AclPermissionType.ANY,
+                )
+            ]
+        ).values():
             self.assertEqual(future.result(10), rules[2:])
         # The request is rejected because the only valid name of the cluster resource is `kafka-cluster`.
         with self.assertRaisesRegex(Exception, "INVALID|nvalid"):
             wrong = AclBinding(
-                ResourceType.BROKER, "elsewhere", ResourcePatternType.LITERAL, "User:ann", "*",
-                AclOperation.ALTER, AclPermissionType.ALLOW)
+                ResourceType.BROKER,
+                "elsewhere",
+                ResourcePatternType.LITERAL,
+                "User:ann",
+                "*",
+                AclOperation.ALTER,
+                AclPermissionType.ALLOW,
+            )
             for future in admin.create_acls([wrong]).values():
                 future.result(10)
 
     def test_kafka_python_creates_describes_and_deletes_acls(self):
         from kafka.admin import (
-            ACL, ACLFilter, ACLOperation, ACLPermissionType, KafkaAdminClient, ResourcePattern,
-            ResourcePatternFilter, ResourceType, ACLResourcePatternType)
+            ACL,
+            ACLFilter,
+            ACLOperation,
+            ACLPermissionType,
+            ACLResourcePatternType,
+            KafkaAdminClient,
+            ResourcePattern,
+            ResourcePatternFilter,
+            ResourceType,
+        )
 
         admin = KafkaAdminClient(bootstrap_servers=self.cluster.bootstrap)
         self.addCleanup(admin.close)
-        rule = ACL("User:bob", "10.0.0.1", ACLOperation.READ, ACLPermissionType.DENY,
-                   ResourcePattern(ResourceType.GROUP, "py-group"))
+        rule = ACL(
+            "User:bob",
+            "10.0.0.1",
+            ACLOperation.READ,
+            ACLPermissionType.DENY,
+            ResourcePattern(ResourceType.GROUP, "py-group"),
+        )
         self.assertEqual(len(admin.create_acls([rule])["succeeded"]), 1)
-        matching = ACLFilter(None, None, ACLOperation.ANY, ACLPermissionType.ANY, ResourcePatternFilter(
-            ResourceType.GROUP, "py-group", ACLResourcePatternType.ANY))
+        matching = ACLFilter(
+            None,
+            None,
+            ACLOperation.ANY,
+            ACLPermissionType.ANY,
+            ResourcePatternFilter(ResourceType.GROUP, "py-group", ACLResourcePatternType.ANY),
+        )
         self.eventually(lambda: [str(each) for each in admin.describe_acls(matching)[0]] == [str(rule)])
         self.assertEqual(len(admin.delete_acls([matching])[0][1]), 1)
         self.eventually(lambda: admin.describe_acls(matching)[0] == [])
 
     def test_kafka_python_alters_and_describes_scram_credentials(self):
         from kafka.admin import (
-            KafkaAdminClient, ScramMechanism, UserScramCredentialDeletion, UserScramCredentialUpsertion)
+            KafkaAdminClient,
+            ScramMechanism,
+            UserScramCredentialDeletion,
+            UserScramCredentialUpsertion,
+        )
 
         admin = KafkaAdminClient(bootstrap_servers=self.cluster.bootstrap)
         self.addCleanup(admin.close)
@@ -128,6 +180,7 @@ class Acls(GroupCase):
             producer.produce(topic, b"v", on_delivery=lambda error, _: reported.append(error and error.code()))
             self.assertEqual(producer.flush(20), 0)
             return reported
+
         self.eventually(lambda: outcome() == [KafkaError.TOPIC_AUTHORIZATION_FAILED])
         # The client can still read the topic.
         reader = self.librdkafka(topic, topic)
@@ -145,6 +198,7 @@ class Acls(GroupCase):
             (future,) = admin.create_topics([NewTopic("never", 1, 3)], **more).values()
             error = future.exception(20)
             return error and error.args[0].code()
+
         # Denying Create on the topic is not enough, because the client still has Create on the cluster.
         self.assertIsNone(outcome(validate_only=True))
         self.rule("--allow-principal", ANONYMOUS, "--cluster")
@@ -163,8 +217,9 @@ class Acls(GroupCase):
         self.fill(seen)
         self.cluster.create_topic(hidden, 2, 3)
         self.deny("Describe", "--topic", hidden)
-        self.eventually(lambda: hidden not in run(
-            "topics", "--bootstrap-server", self.cluster.bootstrap, "--list").stdout.split())
+        self.eventually(
+            lambda: hidden not in run("topics", "--bootstrap-server", self.cluster.bootstrap, "--list").stdout.split()
+        )
         more = {"group.protocol": protocol}
         if protocol == "consumer":
             more |= {"session.timeout.ms": None, "heartbeat.interval.ms": None}
@@ -191,10 +246,14 @@ class Acls(GroupCase):
         self.fill("find-a")
         self.cluster.create_topic("find-b", 2, 3)
         self.deny("Describe", "--topic", "find-b")
-        self.eventually(lambda: "find-b" not in run(
-            "topics", "--bootstrap-server", self.cluster.bootstrap, "--list").stdout.split())
-        reader = self.librdkafka("finders", "^find-.*", **{
-            "group.protocol": "consumer", "session.timeout.ms": None, "heartbeat.interval.ms": None})
+        self.eventually(
+            lambda: "find-b" not in run("topics", "--bootstrap-server", self.cluster.bootstrap, "--list").stdout.split()
+        )
+        reader = self.librdkafka(
+            "finders",
+            "^find-.*",
+            **{"group.protocol": "consumer", "session.timeout.ms": None, "heartbeat.interval.ms": None},
+        )
         self.addCleanup(reader.close)
         self.read([reader], RECORDS)
         self.assertEqual({each.topic for each in reader.assignment()}, {"find-a"})
@@ -209,19 +268,31 @@ class Acls(GroupCase):
 
     def test_acls_tool_prints_the_acls_it_adds(self):
         added = self.tool(
-            "--add", "--allow-principal", "User:ann", "--producer", "--topic", "printed",
-            "--resource-pattern-type", "prefixed").stdout
+            "--add",
+            "--allow-principal",
+            "User:ann",
+            "--producer",
+            "--topic",
+            "printed",
+            "--resource-pattern-type",
+            "prefixed",
+        ).stdout
         resource = "ResourcePattern(resourceType=TOPIC, name=printed, patternType=PREFIXED)"
         self.assertIn(f"Adding ACLs for resource `{resource}`: ", added)
         line = "(principal=User:ann, host=*, operation=WRITE, permissionType=ALLOW)"
         self.assertIn(line, added)
-        self.eventually(lambda: line in self.tool("--list", "--topic", "printed-a", "--resource-pattern-type",
-                                            "match").stdout)
+        self.eventually(
+            lambda: line in self.tool("--list", "--topic", "printed-a", "--resource-pattern-type", "match").stdout
+        )
         self.assertNotIn(line, self.tool("--list", "--topic", "printed-a").stdout)
         self.assertNotIn("Current ACLs", added)
         prefix = "--topic", "printed", "--resource-pattern-type", "prefixed"
-        self.eventually(lambda: self.tool("--add", "--allow-principal", "User:ann", "--operation", "Write", *prefix)
-                        .stdout == f"Acl (pattern={resource}, entry={line}) already exists.\n")
+        self.eventually(
+            lambda: (
+                self.tool("--add", "--allow-principal", "User:ann", "--operation", "Write", *prefix).stdout
+                == f"Acl (pattern={resource}, entry={line}) already exists.\n"
+            )
+        )
         self.assertEqual(self.tool("--remove", "--force", *prefix).stdout, "")
         self.eventually(lambda: line not in self.tool("--list").stdout)
         rejected = self.tool("--add", "--allow-principal", "ann", "--topic", "t", check=False)
@@ -232,7 +303,8 @@ class Acls(GroupCase):
         # The nodes connect from 127.0.0.1 and must keep their access.
         self.rule("--allow-principal", ANONYMOUS, "--allow-host", "127.0.0.1", "--operation", "All", "--cluster")
         self.rule(
-            "--deny-principal", ANONYMOUS, "--deny-host", "127.0.0.2", "--operation", "ClusterAction", "--cluster")
+            "--deny-principal", ANONYMOUS, "--deny-host", "127.0.0.2", "--operation", "ClusterAction", "--cluster"
+        )
         connection = Connection(f"127.0.0.1:{self.cluster.port(1)}", "127.0.0.2")
         self.addCleanup(connection.close)
 

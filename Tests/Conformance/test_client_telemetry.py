@@ -7,10 +7,9 @@ import unittest
 
 from confluent_kafka import Producer
 
-from raw_client import RawClient, until
-
 import java_client
 from cluster import Cluster, run
+from raw_client import RawClient, until
 
 GET_SUBSCRIPTIONS, PUSH = 71, 72
 INVALID_REQUEST, INVALID_RECORD, THROTTLED, TOO_LARGE = 42, 87, 89, 118
@@ -46,8 +45,21 @@ class Enabled(unittest.TestCase):
 
     @classmethod
     def subscribe(cls, name, metrics, match, interval=200, **more):
-        return run("client-metrics", "--bootstrap-server", cls.cluster.bootstrap, "--alter", "--name", name,
-                   "--metrics", metrics, "--match", match, "--interval", str(interval), **more)
+        return run(
+            "client-metrics",
+            "--bootstrap-server",
+            cls.cluster.bootstrap,
+            "--alter",
+            "--name",
+            name,
+            "--metrics",
+            metrics,
+            "--match",
+            match,
+            "--interval",
+            str(interval),
+            **more,
+        )
 
     @classmethod
     def get(cls):
@@ -85,11 +97,18 @@ class Enabled(unittest.TestCase):
 
     def test_invalid_and_early_pushes_are_rejected(self):
         for payload, codec, expected in [
-                (b"\x0a\x7f", 0, INVALID_RECORD), (b"not zstd", 4, INVALID_RECORD), (bytes(100001), 0, TOO_LARGE),
-                (b"\x0a\x00", 0, 0)]:
+            (b"\x0a\x7f", 0, INVALID_RECORD),
+            (b"not zstd", 4, INVALID_RECORD),
+            (bytes(100001), 0, TOO_LARGE),
+            (b"\x0a\x00", 0, 0),
+        ]:
             client, subscription = self.get()
-            push = {"ClientInstanceId": subscription["ClientInstanceId"], "CompressionType": codec,
-                    "SubscriptionId": subscription["SubscriptionId"], "Metrics": payload}
+            push = {
+                "ClientInstanceId": subscription["ClientInstanceId"],
+                "CompressionType": codec,
+                "SubscriptionId": subscription["SubscriptionId"],
+                "Metrics": payload,
+            }
             self.assertEqual(client.call("PushTelemetry", 0, **push)["ErrorCode"], expected)
             self.assertEqual(client.call("PushTelemetry", 0, **push)["ErrorCode"], THROTTLED)
         self.assertEqual(client.call("PushTelemetry", 0, ClientInstanceId=bytes(16))["ErrorCode"], INVALID_REQUEST)

@@ -41,21 +41,29 @@ class Clients(unittest.TestCase):
         topic = self.topic(1)
         expected = []
         for codec in CODECS:
-            producer = Producer({
-                "bootstrap.servers": self.cluster.bootstrap, "compression.type": codec,
-                "acks": "all", "enable.idempotence": True})
+            producer = Producer(
+                {
+                    "bootstrap.servers": self.cluster.bootstrap,
+                    "compression.type": codec,
+                    "acks": "all",
+                    "enable.idempotence": True,
+                }
+            )
             errors = []
             for n in range(200):
                 key, value = f"k{n}".encode(), f"{codec}-{n}".encode() * 20
                 expected.append((key, value, [("codec", codec.encode()), ("none", None)]))
                 producer.produce(
-                    topic, value, key, headers=expected[-1][2], partition=0,
-                    on_delivery=lambda error, _: errors.append(error) if error else None)
+                    topic,
+                    value,
+                    key,
+                    headers=expected[-1][2],
+                    partition=0,
+                    on_delivery=lambda error, _: errors.append(error) if error else None,
+                )
             self.assertEqual(producer.flush(30), 0)
             self.assertEqual(errors, [])
-        consumer = Consumer({
-            "bootstrap.servers": self.cluster.bootstrap, "group.id": "unused",
-            "check.crcs": True})
+        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "unused", "check.crcs": True})
         consumer.assign([TopicPartition(topic, 0, 0)])
         read = []
         while len(read) < len(expected):
@@ -67,8 +75,8 @@ class Clients(unittest.TestCase):
         self.assertEqual(read, expected)
 
     def test_librdkafka_admin_creates_describes_and_deletes_topics(self):
-        from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, NewTopic
         from confluent_kafka import KafkaException
+        from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, NewTopic
 
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
         name = "admin-made"
@@ -88,21 +96,21 @@ class Clients(unittest.TestCase):
         self.assertNotIn(name, admin.list_topics(timeout=10).topics)
 
     def test_librdkafka_create_topics_without_waiting_still_returns_validation_errors(self):
-        from confluent_kafka.admin import AdminClient, NewTopic
         from confluent_kafka import KafkaException
+        from confluent_kafka.admin import AdminClient, NewTopic
 
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
         made = admin.create_topics(
-            [NewTopic("not-waited-for", 1, 3),
-             NewTopic("not-made", 1, 3, config={"no.such.setting": "1"})], operation_timeout=0)
+            [NewTopic("not-waited-for", 1, 3), NewTopic("not-made", 1, 3, config={"no.such.setting": "1"})],
+            operation_timeout=0,
+        )
         # With an operation timeout of 0, librdkafka hides REQUEST_TIMED_OUT, because the creation is in progress.
         made["not-waited-for"].result(15)
         with self.assertRaises(KafkaException) as rejected:
             made["not-made"].result(15)
         self.assertEqual(rejected.exception.args[0].name(), "INVALID_CONFIG")
         self.assertIn("Unknown topic config name", rejected.exception.args[0].str())
-        self.eventually(
-            lambda: "not-waited-for" in admin.list_topics(timeout=10).topics, "the topic exists")
+        self.eventually(lambda: "not-waited-for" in admin.list_topics(timeout=10).topics, "the topic exists")
 
     def test_describe_configs_omits_internal_configs(self):
         from confluent_kafka.admin import AdminClient, ConfigResource
@@ -124,11 +132,9 @@ class Clients(unittest.TestCase):
             producer.produce(topic, str(n).encode(), partition=0, timestamp=now - 50_000 + n * 1000)
         self.assertEqual(producer.flush(15), 0)
         consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "unused"})
-        found = consumer.offsets_for_times(
-            [TopicPartition(topic, 0, now - 50_000 + 20_500)], timeout=10)
+        found = consumer.offsets_for_times([TopicPartition(topic, 0, now - 50_000 + 20_500)], timeout=10)
         self.assertEqual(found[0].offset, 21)
-        self.assertEqual(
-            consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=10), (0, 50))
+        self.assertEqual(consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=10), (0, 50))
         consumer.close()
 
     # kafka-python
@@ -138,14 +144,13 @@ class Clients(unittest.TestCase):
 
         topic = self.topic(1)
         producer = KafkaProducer(
-            bootstrap_servers=self.cluster.bootstrap.split(","), acks="all",
-            enable_idempotence=True)
+            bootstrap_servers=self.cluster.bootstrap.split(","), acks="all", enable_idempotence=True
+        )
         sent = [producer.send(topic, str(n).encode(), partition=0) for n in range(500)]
         producer.flush(30)
         self.assertEqual([f.get(10).offset for f in sent], list(range(500)))
         producer.close()
-        consumer = KafkaConsumer(
-            bootstrap_servers=self.cluster.bootstrap.split(","), consumer_timeout_ms=10_000)
+        consumer = KafkaConsumer(bootstrap_servers=self.cluster.bootstrap.split(","), consumer_timeout_ms=10_000)
         partition = TopicPartition(topic, 0)
         consumer.assign([partition])
         consumer.seek_to_beginning(partition)
@@ -166,8 +171,7 @@ class Clients(unittest.TestCase):
         topic = self.topic(1)
 
         async def go():
-            producer = AIOKafkaProducer(
-                bootstrap_servers=self.cluster.bootstrap, enable_idempotence=True, acks="all")
+            producer = AIOKafkaProducer(bootstrap_servers=self.cluster.bootstrap, enable_idempotence=True, acks="all")
             await producer.start()
             for n in range(200):
                 await producer.send(topic, str(n).encode(), partition=0)
@@ -196,14 +200,17 @@ class Clients(unittest.TestCase):
         lines = "".join(f"line {n}\n" for n in range(300))
         broker = self.cluster.bootstrap
         subprocess.run(
-            ["kcat", "-b", broker, "-t", topic, "-P", "-p", "0"], input=lines, text=True,
-            check=True, timeout=30)
+            ["kcat", "-b", broker, "-t", topic, "-P", "-p", "0"], input=lines, text=True, check=True, timeout=30
+        )
         read = subprocess.run(
             ["kcat", "-b", broker, "-t", topic, "-C", "-p", "0", "-o", "beginning", "-e", "-q"],
-            capture_output=True, text=True, check=True, timeout=30)
+            capture_output=True,
+            text=True,
+            check=True,
+            timeout=30,
+        )
         self.assertEqual(read.stdout, lines)
-        listed = subprocess.run(
-            ["kcat", "-b", broker, "-L"], capture_output=True, text=True, check=True, timeout=30)
+        listed = subprocess.run(["kcat", "-b", broker, "-L"], capture_output=True, text=True, check=True, timeout=30)
         self.assertIn(f'topic "{topic}" with 1 partitions', listed.stdout)
         self.assertIn("3 brokers", listed.stdout)
 
@@ -211,11 +218,15 @@ class Clients(unittest.TestCase):
     def test_kcat_auto_creates_a_topic_by_producing_to_it(self):
         broker = self.cluster.bootstrap
         subprocess.run(
-            ["kcat", "-b", broker, "-t", "on-demand", "-P"], input="hello\n", text=True,
-            check=True, timeout=30)
+            ["kcat", "-b", broker, "-t", "on-demand", "-P"], input="hello\n", text=True, check=True, timeout=30
+        )
         read = subprocess.run(
             ["kcat", "-b", broker, "-t", "on-demand", "-C", "-o", "beginning", "-e", "-q"],
-            capture_output=True, text=True, check=True, timeout=30)
+            capture_output=True,
+            text=True,
+            check=True,
+            timeout=30,
+        )
         self.assertEqual(read.stdout, "hello\n")
 
     # Errors for invalid client requests
@@ -224,14 +235,14 @@ class Clients(unittest.TestCase):
         """Produces `messages` in one batch and returns their errors. Each holds the keyword arguments of `produce`."""
         from confluent_kafka import Producer
 
-        producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "linger.ms": 200,
-            "message.timeout.ms": 10_000, **settings})
+        producer = Producer(
+            {"bootstrap.servers": self.cluster.bootstrap, "linger.ms": 200, "message.timeout.ms": 10_000, **settings}
+        )
         errors = []
         for message in messages:
             producer.produce(
-                topic, partition=0,
-                on_delivery=lambda error, _: errors.append(error and error.name()), **message)
+                topic, partition=0, on_delivery=lambda error, _: errors.append(error and error.name()), **message
+            )
         self.assertEqual(producer.flush(15), 0)
         return errors
 
@@ -239,8 +250,11 @@ class Clients(unittest.TestCase):
         topic = self.topic(1, **{"max.message.bytes": 100_000})
         for idempotence in [False, True]:
             errors = self.produced(
-                topic, {"value": b"z" * 200_000}, {"value": b"small"},
-                **{"enable.idempotence": idempotence, "batch.num.messages": 1})
+                topic,
+                {"value": b"z" * 200_000},
+                {"value": b"small"},
+                **{"enable.idempotence": idempotence, "batch.num.messages": 1},
+            )
             self.assertEqual(errors, ["MSG_SIZE_TOO_LARGE", None])
 
     def test_librdkafka_gets_invalid_timestamp_for_a_record_too_far_in_the_future(self):
@@ -253,8 +267,7 @@ class Clients(unittest.TestCase):
         from kafka.errors import InvalidRecordError, KafkaError
 
         topic = self.topic(1, **{"cleanup.policy": "compact"})
-        producer = KafkaProducer(
-            bootstrap_servers=self.cluster.bootstrap.split(","), linger_ms=500)
+        producer = KafkaProducer(bootstrap_servers=self.cluster.bootstrap.split(","), linger_ms=500)
         sent = [producer.send(topic, b"v", key=key, partition=0) for key in [b"k", None, b"k"]]
         kinds = []
         for future in sent:
@@ -270,9 +283,9 @@ class Clients(unittest.TestCase):
         topic = self.topic(1)
         self.assertEqual(self.produced(topic, {"value": b"first"}), [None])
         for reset, expected in [("earliest", (None, 0)), ("error", ("_AUTO_OFFSET_RESET", None))]:
-            consumer = Consumer({
-                "bootstrap.servers": self.cluster.bootstrap, "group.id": "unused",
-                "auto.offset.reset": reset})
+            consumer = Consumer(
+                {"bootstrap.servers": self.cluster.bootstrap, "group.id": "unused", "auto.offset.reset": reset}
+            )
             consumer.assign([TopicPartition(topic, 0, 1000)])
             message = consumer.poll(15)
             error = message.error()

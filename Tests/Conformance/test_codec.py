@@ -15,7 +15,6 @@ import uuid
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Formats", "WireMessagesTests"))
 
 import independent_codec  # noqa: E402
-import kafka.protocol  # noqa: E402
 from kafka.protocol.api_message import ApiMessage  # noqa: E402
 from kafka.protocol.schemas import BaseField  # noqa: E402
 
@@ -100,7 +99,8 @@ class Codec(FieldByField, unittest.TestCase):
                 flexible = theirs.flexible_version_q(version)
                 # Avoid `decode`, because ApiVersionsResponse overrides it to check for an older version first.
                 decode = theirs._struct.compiled_decode_from(
-                    version, compact=flexible, tagged=flexible, data_class=theirs[None])
+                    version, compact=flexible, tagged=flexible, data_class=theirs[None]
+                )
                 decoded, end = decode(memoryview(encoded), 0)
                 self.assertEqual(end, len(encoded))
                 self.compare(message, message["fields"], value, decoded, version, message["name"])
@@ -112,6 +112,8 @@ class Codec(FieldByField, unittest.TestCase):
     def test_golden_file_matches_the_generated_sample_messages(self):
         with open(os.path.join(os.path.dirname(independent_codec.__file__), "golden.txt")) as file:
             golden = [line.rstrip("\n").split("\t") for line in file]
-        samples = [[message["name"], str(version), encoded.hex()]
-                   for message, version, _, encoded in independent_codec.samples()]
+        samples = [
+            [message["name"], str(version), encoded.hex()]
+            for message, version, _, encoded in independent_codec.samples()
+        ]
         self.assertEqual(golden, samples)

@@ -6,8 +6,8 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from group_case import RECORDS, GroupCase  # noqa: E402
 from cluster import run  # noqa: E402
+from group_case import RECORDS, GroupCase  # noqa: E402
 
 
 class ConsumerProtocol(GroupCase):
@@ -22,15 +22,22 @@ class ConsumerProtocol(GroupCase):
     def consumer(self, group, topic, **more):
         from confluent_kafka import Consumer
 
-        consumer = Consumer({
-            "bootstrap.servers": self.cluster.bootstrap, "group.id": group,
-            "group.protocol": "consumer", "auto.offset.reset": "earliest",
-            "enable.auto.commit": False, **more})
+        consumer = Consumer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "group.id": group,
+                "group.protocol": "consumer",
+                "auto.offset.reset": "earliest",
+                "enable.auto.commit": False,
+                **more,
+            }
+        )
         consumer.subscribe([topic] if isinstance(topic, str) else topic)
         return consumer
 
     def shared(self, consumers, partitions):
         """Waits until the consumers share all partitions, and checks that none has two owners."""
+
         def owned():
             for consumer in consumers:
                 consumer.poll(0.02)
@@ -43,8 +50,7 @@ class ConsumerProtocol(GroupCase):
         return parts
 
     def type_of(self, group):
-        listed = run(
-            "consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--list", "--type")
+        listed = run("consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--list", "--type")
         for line in listed.stdout.splitlines():
             if line.split()[0] == group:
                 return line.split()[1].lower()
@@ -114,8 +120,7 @@ class ConsumerProtocol(GroupCase):
         topic = self.filled_topic()
         consumer = self.consumer(topic, topic)
         self.shared([consumer], 4)
-        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--topic", topic,
-            "--partitions", "6")
+        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--topic", topic, "--partitions", "6")
         self.shared([consumer], 6)
         consumer.close()
 
@@ -125,8 +130,16 @@ class ConsumerProtocol(GroupCase):
         self.shared(members, 4)
 
         def rows(*options):
-            reported = run("consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
-                       "--group", topic, "--verbose", *options).stdout
+            reported = run(
+                "consumer-groups",
+                "--bootstrap-server",
+                self.cluster.bootstrap,
+                "--describe",
+                "--group",
+                topic,
+                "--verbose",
+                *options,
+            ).stdout
             header, *lines = [line.split() for line in reported.splitlines() if line.strip()]
             return [dict(zip(header, line)) for line in lines]
 
@@ -135,8 +148,8 @@ class ConsumerProtocol(GroupCase):
                 member.poll(0.02)
             state = rows("--state")[0]
             return state["GROUP-EPOCH"] == state["TARGET-ASSIGNMENT-EPOCH"] and all(
-                row["CURRENT-EPOCH"] == row["TARGET-EPOCH"] == state["GROUP-EPOCH"]
-                for row in rows("--members"))
+                row["CURRENT-EPOCH"] == row["TARGET-EPOCH"] == state["GROUP-EPOCH"] for row in rows("--members")
+            )
 
         self.until(has_settled, "every member has reached the group epoch")
         shown = rows("--members")
@@ -161,8 +174,16 @@ class ConsumerProtocol(GroupCase):
         second.close()
 
     def members(self, group):
-        reported = run("consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
-                   "--members", "--group", group, check=False).stdout
+        reported = run(
+            "consumer-groups",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--describe",
+            "--members",
+            "--group",
+            group,
+            check=False,
+        ).stdout
         return sum(line.startswith(group) for line in reported.splitlines())
 
     def test_regex_subscription_is_resolved_by_the_broker(self):
@@ -212,16 +233,22 @@ class ConsumerProtocol(GroupCase):
         self.assertEqual(self.type_of(topic), "consumer")
         another.close()
         reported = run(
-            "consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
-            "--history", "--group", topic).stdout
+            "consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--history", "--group", topic
+        ).stdout
         self.assertIn("the group changed its protocol", reported)
         self.assertIn("a member left", reported)
 
     def test_group_configs_can_be_set_described_and_deleted(self):
-        tool = ["configs", "--bootstrap-server", self.cluster.bootstrap, "--entity-type", "groups",
-                "--entity-name", "tuned"]
-        run(*tool, "--alter", "--add-config",
-            "consumer.session.timeout.ms=4000,consumer.heartbeat.interval.ms=1000")
+        tool = [
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--entity-type",
+            "groups",
+            "--entity-name",
+            "tuned",
+        ]
+        run(*tool, "--alter", "--add-config", "consumer.session.timeout.ms=4000,consumer.heartbeat.interval.ms=1000")
         reported = run(*tool, "--describe").stdout
         self.assertIn("consumer.session.timeout.ms=4000", reported)
         self.assertIn("consumer.heartbeat.interval.ms=1000", reported)
@@ -236,15 +263,14 @@ class ConsumerProtocol(GroupCase):
 
     def test_describing_an_empty_group_id_fails_with_invalid_group_id(self):
         done = run(
-            "consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe",
-            "--group", "", check=False)
+            "consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--group", "", check=False
+        )
         self.assertEqual(done.returncode, 1)
         self.assertIn("groupId is invalid", done.stdout + done.stderr)
 
     def test_cooperative_classic_member_rebalances_with_a_consumer_protocol_member(self):
         topic = self.filled_topic()
-        old = self.librdkafka(
-            topic, topic, **{"partition.assignment.strategy": "cooperative-sticky"})
+        old = self.librdkafka(topic, topic, **{"partition.assignment.strategy": "cooperative-sticky"})
         self.shared([old], 4)
         new = self.consumer(topic, topic)
         self.shared([old, new], 4)

@@ -6,10 +6,9 @@ import unittest
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from raw_client import until
-
 import java_client
 from cluster import Cluster, run
+from raw_client import until
 
 PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Programs", "java")
 REJECTED, EXCEEDED = "Offset rejected by client.", "Offset delivery count exceeded the threshold."
@@ -22,8 +21,11 @@ class DeadLetters(unittest.TestCase):
         if reason := java_client.missing_prerequisite():
             raise unittest.SkipTest(reason)
         cls.cluster = Cluster(
-            3, errors_deadletterqueue_auto_create_topics_enable="true", offsets_topic_num_partitions=3,
-            share_coordinator_state_topic_num_partitions=3)
+            3,
+            errors_deadletterqueue_auto_create_topics_enable="true",
+            offsets_topic_num_partitions=3,
+            share_coordinator_state_topic_num_partitions=3,
+        )
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
         cls.tool("features", "upgrade", "--feature", "share.version=2")
@@ -35,9 +37,15 @@ class DeadLetters(unittest.TestCase):
     def prepare(self, name, copies, values=("accept", "reject", "release", "accept")):
         """Creates a topic with one batch, and a group of the same name whose dead-letter topic is `dlq.NAME`."""
         self.cluster.create_topic(name, 1, 3)
-        self.tool("configs", "--alter", "--group", name, "--add-config",
-                  f"share.auto.offset.reset=earliest,share.delivery.count.limit=2,"
-                  f"errors.deadletterqueue.topic.name=dlq.{name},errors.deadletterqueue.copy.record.enable={copies}")
+        self.tool(
+            "configs",
+            "--alter",
+            "--group",
+            name,
+            "--add-config",
+            f"share.auto.offset.reset=earliest,share.delivery.count.limit=2,"
+            f"errors.deadletterqueue.topic.name=dlq.{name},errors.deadletterqueue.copy.record.enable={copies}",
+        )
         self.produce(name, *values)
 
     def produce(self, topic, *values):
@@ -57,8 +65,9 @@ class DeadLetters(unittest.TestCase):
 
     def dead_letters(self, name):
         """Returns the key, value and headers of all records in the group's dead-letter topic."""
-        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "reader",
-                             "enable.partition.eof": True})
+        consumer = Consumer(
+            {"bootstrap.servers": self.cluster.bootstrap, "group.id": "reader", "enable.partition.eof": True}
+        )
         self.addCleanup(consumer.close)
         consumer.assign([TopicPartition(f"dlq.{name}", 0, 0)])
         letters = []
@@ -67,23 +76,38 @@ class DeadLetters(unittest.TestCase):
         return letters
 
     def total(self, metric, group):
-        lines = [line for node in self.cluster.nodes.values() if node.process.poll() is None
-                 for line in node.metrics().splitlines() if f'{metric}{{group="{group}"}}' in line]
+        lines = [
+            line
+            for node in self.cluster.nodes.values()
+            if node.process.poll() is None
+            for line in node.metrics().splitlines()
+            if f'{metric}{{group="{group}"}}' in line
+        ]
         return sum(int(line.split()[-1]) for line in lines)
 
     @staticmethod
     def headers(name, offset, count, message):
-        fields = {"topic": name, "partition": 0, "offset": offset, "group": name, "delivery.count": count,
-                  "message": message}
+        fields = {
+            "topic": name,
+            "partition": 0,
+            "offset": offset,
+            "group": name,
+            "delivery.count": count,
+            "message": message,
+        }
         return [(f"__dlq.errors.{key}", str(value)) for key, value in fields.items()]
 
     def test_rejected_and_undeliverable_records_are_copied_to_an_automatically_created_topic(self):
         self.prepare("copy", "true")
         self.consume("copy")
         until(lambda: self.start_offset("copy") == 4, "all records are finished")
-        self.assertEqual(self.dead_letters("copy"), [
-            (b"key-reject", b"reject" + b"." * 100, self.headers("copy", 1, 1, REJECTED)),
-            (b"key-release", b"release" + b"." * 100, self.headers("copy", 2, 2, EXCEEDED))])
+        self.assertEqual(
+            self.dead_letters("copy"),
+            [
+                (b"key-reject", b"reject" + b"." * 100, self.headers("copy", 1, 1, REJECTED)),
+                (b"key-release", b"release" + b"." * 100, self.headers("copy", 2, 2, EXCEEDED)),
+            ],
+        )
         self.assertEqual(self.total("deadletterqueuerecordcount_total", "copy"), 2)
 
     def test_records_are_archived_without_dead_letters_if_the_topic_has_not_opted_in(self):
@@ -110,8 +134,18 @@ class DeadLetters(unittest.TestCase):
         leader = self.cluster.nodes[self.cluster.leader("crash", 0)]
         # The only replica of the dead-letter topic is on a stopped node, so the records stay in the archiving state.
         holder = self.cluster.nodes[leader.number % 3 + 1]
-        self.tool("topics", "--create", "--topic", "dlq.crash", "--replica-assignment", str(holder.number),
-                  "--config", f"{ENABLE}=true", "--config", "min.insync.replicas=1")
+        self.tool(
+            "topics",
+            "--create",
+            "--topic",
+            "dlq.crash",
+            "--replica-assignment",
+            str(holder.number),
+            "--config",
+            f"{ENABLE}=true",
+            "--config",
+            "min.insync.replicas=1",
+        )
         holder.terminate()
         try:
             self.consume("crash")
@@ -125,8 +159,10 @@ class DeadLetters(unittest.TestCase):
         self.produce("crash", "accept")
         self.consume("crash")
         until(lambda: self.start_offset("crash") == 5, "all records are finished")
-        self.assertEqual(self.dead_letters("crash"), [
-            (None, None, self.headers("crash", 1, 1, REJECTED)), (None, None, self.headers("crash", 2, 2, EXCEEDED))])
+        self.assertEqual(
+            self.dead_letters("crash"),
+            [(None, None, self.headers("crash", 1, 1, REJECTED)), (None, None, self.headers("crash", 2, 2, EXCEEDED))],
+        )
 
 
 if __name__ == "__main__":

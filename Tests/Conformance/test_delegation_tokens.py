@@ -27,14 +27,19 @@ class Tokens(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = TokenCluster(
-            3, authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            super_users="User:node;User:bob", delegation_token_secret_key="between nodes",
-            delegation_token_expiry_time_ms=3_600_000, delegation_token_expiry_check_interval_ms=500)
+            3,
+            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            super_users="User:node;User:bob",
+            delegation_token_secret_key="between nodes",
+            delegation_token_expiry_time_ms=3_600_000,
+            delegation_token_expiry_check_interval_ms=500,
+        )
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
         cls.cluster.tool("topics", "--create", "--topic", "open", "--partitions", "1", user="bob")
         cls.cluster.tool(
-            "acls", "--add", "--allow-principal", "User:ann", "--operation", "All", "--topic", "open", user="bob")
+            "acls", "--add", "--allow-principal", "User:ann", "--operation", "All", "--topic", "open", user="bob"
+        )
 
     def eventually(self, check, seconds=20):
         """Polls `check` until it is true. Brokers receive tokens shortly after the controller has issued them."""
@@ -50,10 +55,18 @@ class Tokens(unittest.TestCase):
         if reason:
             self.skipTest(reason)
         done = subprocess.run(
-            [*java_client.command(PROGRAMS, program), *words, "security.protocol=SASL_PLAINTEXT",
-             "bootstrap.servers=" + self.cluster.bootstrap,
-             "sasl.mechanism=" + ("SCRAM-SHA-512" if "Scram" in module else "PLAIN"), "sasl.jaas.config=" + module],
-            capture_output=True, text=True, timeout=120)
+            [
+                *java_client.command(PROGRAMS, program),
+                *words,
+                "security.protocol=SASL_PLAINTEXT",
+                "bootstrap.servers=" + self.cluster.bootstrap,
+                "sasl.mechanism=" + ("SCRAM-SHA-512" if "Scram" in module else "PLAIN"),
+                "sasl.jaas.config=" + module,
+            ],
+            capture_output=True,
+            text=True,
+            timeout=120,
+        )
         self.assertEqual(done.returncode, 0, done.stderr[-3000:])
         return done.stdout.strip()
 
@@ -61,21 +74,21 @@ class Tokens(unittest.TestCase):
         return self.java("Tokens", action, word, module=module or plain(user, PASSWORDS[user]))
 
     def login(self, token, hmac):
-        return self.java(
-            "Login", self.cluster.bootstrap, "open", module=scram(token, hmac, 'tokenauth="true"'))
+        return self.java("Login", self.cluster.bootstrap, "open", module=scram(token, hmac, 'tokenauth="true"'))
 
     def test_java_client_authenticates_with_a_delegation_token_until_it_expires(self):
         token, hmac = self.admin("issue").split()
         self.eventually(lambda: "User:ann User:ann" in self.admin("look"))
         self.assertEqual(self.login(token, hmac), "done")
         self.assertRegex(self.login(token, hmac[:-4] + "AA=="), "^SaslAuthenticationException")
-        self.assertRegex(self.java(
-            "Login", self.cluster.bootstrap, "open", module=scram(token, hmac)), "^SaslAuthenticationException")
+        self.assertRegex(
+            self.java("Login", self.cluster.bootstrap, "open", module=scram(token, hmac)),
+            "^SaslAuthenticationException",
+        )
         # A client that authenticated with a token cannot create or manage tokens.
         by_token = scram(token, hmac, 'tokenauth="true"')
         for action, word in [("issue", ""), ("look", ""), ("renew", hmac), ("expire", hmac)]:
-            self.assertEqual(
-                self.admin(action, word, module=by_token), "UnsupportedByAuthenticationException")
+            self.assertEqual(self.admin(action, word, module=by_token), "UnsupportedByAuthenticationException")
         self.assertEqual(self.admin("renew", hmac), "done")
         self.assertEqual(self.admin("renew", hmac, user="bob"), "DelegationTokenOwnerMismatchException")
         self.assertEqual(self.admin("renew", "AAAA"), "DelegationTokenNotFoundException")
@@ -85,8 +98,16 @@ class Tokens(unittest.TestCase):
     def test_creating_a_delegation_token_for_another_user_requires_the_create_tokens_acl(self):
         self.assertEqual(self.admin("issue", "User:carl"), "DelegationTokenAuthorizationException")
         self.cluster.tool(
-            "acls", "--add", "--allow-principal", "User:ann", "--operation", "CreateTokens", "--user-principal",
-            "User:carl", user="bob")
+            "acls",
+            "--add",
+            "--allow-principal",
+            "User:ann",
+            "--operation",
+            "CreateTokens",
+            "--user-principal",
+            "User:carl",
+            user="bob",
+        )
         self.eventually(lambda: " " in self.admin("issue", "User:carl"))
         self.eventually(lambda: "User:carl User:ann" in self.admin("look"))
 
@@ -97,12 +118,16 @@ class Tokens(unittest.TestCase):
 
     def test_delegation_tokens_tool_creates_describes_and_expires_tokens(self):
         output = self.tool(
-            "--create", "--max-life-time-period", "-1", "--renewer-principal", "User:bob").stdout.splitlines()
+            "--create", "--max-life-time-period", "-1", "--renewer-principal", "User:bob"
+        ).stdout.splitlines()
         self.assertEqual(
-            output[0], "Calling create token operation with renewers :[User:bob] , max-life-time-period :-1")
+            output[0], "Calling create token operation with renewers :[User:bob] , max-life-time-period :-1"
+        )
         token = output[1].removeprefix("Created delegation token with tokenId : ")
-        self.assertEqual(output[3].split(), [
-            "TOKENID", "HMAC", "OWNER", "REQUESTER", "RENEWERS", "ISSUEDATE", "EXPIRYDATE", "MAXDATE"])
+        self.assertEqual(
+            output[3].split(),
+            ["TOKENID", "HMAC", "OWNER", "REQUESTER", "RENEWERS", "ISSUEDATE", "EXPIRYDATE", "MAXDATE"],
+        )
         row = output[5].split()
         self.assertEqual([row[0], *row[2:5]], [token, "User:ann", "User:ann", "[User:bob]"])
         self.eventually(lambda: token in self.tool("--describe").stdout)

@@ -27,8 +27,9 @@ def frame(key, version, body):
 
 
 def login_frames(mechanism, token):
-    return (frame(17, 1, struct.pack(">h", len(mechanism)) + mechanism.encode())
-            + frame(36, 1, struct.pack(">i", len(token)) + token))
+    return frame(17, 1, struct.pack(">h", len(mechanism)) + mechanism.encode()) + frame(
+        36, 1, struct.pack(">i", len(token)) + token
+    )
 
 
 def error_code(connection):
@@ -49,7 +50,8 @@ class NodeCase(unittest.TestCase):
         self.port = self.cluster.port_base + 50
         self.listener = {
             "listeners": f"{self.node.properties['listeners']},EXTRA://127.0.0.1:{self.port}",
-            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTRA:SASL_PLAINTEXT"}
+            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTRA:SASL_PLAINTEXT",
+        }
 
     def start(self, *environment):
         self.node.prefix = ["env", *environment]
@@ -58,19 +60,37 @@ class NodeCase(unittest.TestCase):
         self.addCleanup(self.client.close)
 
     def try_alter(self, configs):
-        return self.client.call("IncrementalAlterConfigs", 1, Resources=[{
-            "ResourceType": 4, "ResourceName": "1", "Configs": [
-                {"Name": name, "ConfigOperation": int(value is None), "Value": value}
-                for name, value in configs.items()]}])["Responses"][0]
+        return self.client.call(
+            "IncrementalAlterConfigs",
+            1,
+            Resources=[
+                {
+                    "ResourceType": 4,
+                    "ResourceName": "1",
+                    "Configs": [
+                        {"Name": name, "ConfigOperation": int(value is None), "Value": value}
+                        for name, value in configs.items()
+                    ],
+                }
+            ],
+        )["Responses"][0]
 
     def alter(self, configs):
         """Changes the configs and waits until the broker has applied them."""
         marker = str(time.monotonic_ns())
         result = self.try_alter({**configs, "log.roll.ms": marker})
         self.assertEqual(result["ErrorCode"], 0, result)
-        until(lambda: self.client.call("DescribeConfigs", 4, Resources=[{
-            "ResourceType": 4, "ResourceName": "1", "ConfigurationKeys": ["log.roll.ms"]}
-        ])["Results"][0]["Configs"][0]["Value"] == marker, "the change is applied")
+        until(
+            lambda: (
+                self.client.call(
+                    "DescribeConfigs",
+                    4,
+                    Resources=[{"ResourceType": 4, "ResourceName": "1", "ConfigurationKeys": ["log.roll.ms"]}],
+                )["Results"][0]["Configs"][0]["Value"]
+                == marker
+            ),
+            "the change is applied",
+        )
 
     def connect(self):
         connection = socket.create_connection(("127.0.0.1", self.port), 60)
@@ -79,10 +99,13 @@ class NodeCase(unittest.TestCase):
 
     def oauth(self, url, jaas):
         return {
-            **self.listener, f"{PREFIX}sasl.enabled.mechanisms": "OAUTHBEARER",
-            f"{PREFIX}oauthbearer.sasl.jaas.config": jaas, f"{PREFIX}sasl.oauthbearer.jwks.endpoint.url": url,
+            **self.listener,
+            f"{PREFIX}sasl.enabled.mechanisms": "OAUTHBEARER",
+            f"{PREFIX}oauthbearer.sasl.jaas.config": jaas,
+            f"{PREFIX}sasl.oauthbearer.jwks.endpoint.url": url,
             f"{PREFIX}sasl.oauthbearer.expected.issuer": "https://id.example",
-            f"{PREFIX}sasl.oauthbearer.expected.audience": "kafka"}
+            f"{PREFIX}sasl.oauthbearer.expected.audience": "kafka",
+        }
 
     def kerberos(self, jaas):
         return {**self.listener, f"{PREFIX}sasl.enabled.mechanisms": "GSSAPI", f"{PREFIX}gssapi.sasl.jaas.config": jaas}
@@ -91,9 +114,12 @@ class NodeCase(unittest.TestCase):
 class DynamicAuthentication(NodeCase):
     def test_open_connection_cannot_authenticate_or_reauthenticate_with_a_revoked_password(self):
         def settings(password):
-            return {**self.listener, f"{PREFIX}sasl.enabled.mechanisms": "PLAIN",
-                    f"{PREFIX}connections.max.reauth.ms": "600000",
-                    f"{PREFIX}plain.sasl.jaas.config": plain("node", "x", f'user_ann="{password}"')}
+            return {
+                **self.listener,
+                f"{PREFIX}sasl.enabled.mechanisms": "PLAIN",
+                f"{PREFIX}connections.max.reauth.ms": "600000",
+                f"{PREFIX}plain.sasl.jaas.config": plain("node", "x", f'user_ann="{password}"'),
+            }
 
         def log_in(connection, password):
             connection.sendall(login_frames("PLAIN", f"\0ann\0{password}".encode()))
@@ -126,9 +152,12 @@ class DynamicAuthentication(NodeCase):
 
     def test_custom_token_validator_is_rejected(self):
         self.start()
-        result = self.try_alter({
-            **self.oauth("file:///keys.json", plain("node", "x")),
-            f"{PREFIX}sasl.oauthbearer.jwt.validator.class": "com.example.Validator"})
+        result = self.try_alter(
+            {
+                **self.oauth("file:///keys.json", plain("node", "x")),
+                f"{PREFIX}sasl.oauthbearer.jwt.validator.class": "com.example.Validator",
+            }
+        )
         self.assertIn("cannot load Java classes", result["ErrorMessage"])
 
 
@@ -149,11 +178,19 @@ class DynamicKerberos(NodeCase):
     def can_log_in(self):
         path = self.kdc.path("client.properties")
         with open(path, "w") as file:
-            file.write("security.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\n"
-                       f"sasl.jaas.config={self.kdc.jaas('ann')}\n")
-        return subprocess.run(
-            [BINARY, "topics", "--bootstrap-server", f"127.0.0.1:{self.port}", "--command-config", path, "--list"],
-            capture_output=True, timeout=120, env=self.kdc.environment).returncode == 0
+            file.write(
+                "security.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\n"
+                f"sasl.jaas.config={self.kdc.jaas('ann')}\n"
+            )
+        return (
+            subprocess.run(
+                [BINARY, "topics", "--bootstrap-server", f"127.0.0.1:{self.port}", "--command-config", path, "--list"],
+                capture_output=True,
+                timeout=120,
+                env=self.kdc.environment,
+            ).returncode
+            == 0
+        )
 
     def test_changed_mapping_rules_apply_to_new_connections(self):
         self.assertTrue(self.can_log_in())
@@ -190,7 +227,8 @@ class MissingLibraries(NodeCase):
         self.start(f"LD_LIBRARY_PATH={paths}", f"KAFKA_OPTS={ALLOWED}{url}")
         cases = {
             "libcurl4": self.oauth(url, plain("node", "x")),
-            "libgssapi-krb5-2": self.kerberos("a.Krb5LoginModule required useKeyTab=true;")}
+            "libgssapi-krb5-2": self.kerberos("a.Krb5LoginModule required useKeyTab=true;"),
+        }
         for package, settings in cases.items():
             self.assertIn(package, self.try_alter(settings)["ErrorMessage"])
         self.node.terminate()
@@ -198,7 +236,8 @@ class MissingLibraries(NodeCase):
             self.node.write_config(**settings)
             for command, code in (["server-start"], 1), (["migrate", "check", "--config"], 3):
                 done = subprocess.run(
-                    [*self.node.prefix, BINARY, *command, self.node.config], capture_output=True, text=True, timeout=60)
+                    [*self.node.prefix, BINARY, *command, self.node.config], capture_output=True, text=True, timeout=60
+                )
                 self.assertEqual(done.returncode, code)
                 self.assertIn(package, done.stdout + done.stderr)
 

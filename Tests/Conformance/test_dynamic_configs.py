@@ -21,7 +21,8 @@ RECORD = b"\x0e\0\0\0\x01\x02v\0"
 JAAS = "listener.name.extra.plain.sasl.jaas.config"
 FILE_PROVIDER = {
     "config.providers": "file",
-    "config.providers.file.class": "org.apache.kafka.common.config.provider.FileConfigProvider"}
+    "config.providers.file.class": "org.apache.kafka.common.config.provider.FileConfigProvider",
+}
 
 
 class NodeCase(unittest.TestCase):
@@ -57,17 +58,32 @@ class NodeCase(unittest.TestCase):
         return sum(float(line.split()[-1]) for line in self.node.metrics().splitlines() if line.startswith(prefix))
 
     def produce(self, count=1):
-        return self.connection.ask("Produce", 9, Acks=1, TimeoutMs=30_000, TopicData=[{
-            "Name": "t", "PartitionData": [{"Index": 0, "Records": batch(RECORD * count, count)}]}])
+        return self.connection.ask(
+            "Produce",
+            9,
+            Acks=1,
+            TimeoutMs=30_000,
+            TopicData=[{"Name": "t", "PartitionData": [{"Index": 0, "Records": batch(RECORD * count, count)}]}],
+        )
 
 
 class BrokerConfigs(NodeCase):
     def try_alter(self, configs, broker="1", connection=None):
         """Sets the configs, and deletes those whose value is None. Returns the result of the resource."""
-        return (connection or self.connection).ask("IncrementalAlterConfigs", 1, Resources=[{
-            "ResourceType": BROKER, "ResourceName": broker, "Configs": [
-                {"Name": name, "ConfigOperation": DELETE if value is None else SET, "Value": value}
-                for name, value in configs.items()]}])["Responses"][0]
+        return (connection or self.connection).ask(
+            "IncrementalAlterConfigs",
+            1,
+            Resources=[
+                {
+                    "ResourceType": BROKER,
+                    "ResourceName": broker,
+                    "Configs": [
+                        {"Name": name, "ConfigOperation": DELETE if value is None else SET, "Value": value}
+                        for name, value in configs.items()
+                    ],
+                }
+            ],
+        )["Responses"][0]
 
     def alter(self, configs, broker="1", connection=None):
         """Changes the configs and waits until the broker has applied them."""
@@ -77,18 +93,26 @@ class BrokerConfigs(NodeCase):
         self.eventually(lambda: self.dynamic(broker).get("log.roll.ms") == marker)
 
     def dynamic(self, broker="1"):
-        response = self.connection.ask("DescribeConfigs", 4, Resources=[
-            {"ResourceType": BROKER, "ResourceName": broker, "ConfigurationKeys": None}])
+        response = self.connection.ask(
+            "DescribeConfigs",
+            4,
+            Resources=[{"ResourceType": BROKER, "ResourceName": broker, "ConfigurationKeys": None}],
+        )
         source = 2 if broker else 3
         return {c["Name"]: c["Value"] for c in response["Results"][0]["Configs"] if c["ConfigSource"] == source}
 
     def listener(self, protocol, port=None):
-        return {"listeners": f"{self.node.properties['listeners']},EXTRA://127.0.0.1:{port or self.port}",
-                "listener.security.protocol.map": f"PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTRA:{protocol}"}
+        return {
+            "listeners": f"{self.node.properties['listeners']},EXTRA://127.0.0.1:{port or self.port}",
+            "listener.security.protocol.map": f"PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTRA:{protocol}",
+        }
 
     def sasl_listener(self, password):
-        return {**self.listener("SASL_PLAINTEXT"), "listener.name.extra.sasl.enabled.mechanisms": "PLAIN",
-                JAAS: plain("node", "x", f'user_ann="{password}"')}
+        return {
+            **self.listener("SASL_PLAINTEXT"),
+            "listener.name.extra.sasl.enabled.mechanisms": "PLAIN",
+            JAAS: plain("node", "x", f'user_ann="{password}"'),
+        }
 
     def can_log_in(self, password, mechanism="PLAIN"):
         path = os.path.join(self.cluster.directory, "client.properties")
@@ -97,8 +121,10 @@ class BrokerConfigs(NodeCase):
             jaas = jaas.replace("plain.PlainLoginModule", "scram.ScramLoginModule")
         with open(path, "w") as file:
             file.write(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\nsasl.jaas.config={jaas}\n")
-        return run("topics", "--bootstrap-server", self.extra, "--command-config", path, "--list",
-                   check=False).returncode == 0
+        return (
+            run("topics", "--bootstrap-server", self.extra, "--command-config", path, "--list", check=False).returncode
+            == 0
+        )
 
     def is_served(self, connection):
         try:
@@ -125,8 +151,18 @@ class BrokerConfigs(NodeCase):
     def test_sasl_passwords_and_mechanisms_change_and_survive_a_restart(self):
         self.alter(self.sasl_listener("one"))
         self.eventually(lambda: self.can_log_in("one"))
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type", "users",
-            "--entity-name", "ann", "--add-config", "SCRAM-SHA-256=[password=three]")
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--entity-type",
+            "users",
+            "--entity-name",
+            "ann",
+            "--add-config",
+            "SCRAM-SHA-256=[password=three]",
+        )
         self.alter({**self.sasl_listener("two"), "listener.name.extra.sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256"})
         for is_restarted in (False, True):
             if is_restarted:
@@ -160,19 +196,25 @@ class BrokerConfigs(NodeCase):
         taken = socket.create_server(("127.0.0.1", self.port + 1))
         self.addCleanup(taken.close)
         for configs, text in [
-                ({"num.io.threads": "17"}, "double the current value"),
-                ({"ssl.keystore.location": "/k"}, "listener.name.<listener>"),
-                ({"listeners": "NONSENSE"}, "listeners"),
-                ({"listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT"}, "cannot change"),
-                (self.listener("SSL"), "ssl.keystore.location"),
-                (self.listener("PLAINTEXT", self.port + 1), "cannot be bound"),
-                ({**FILE_PROVIDER, "log.retention.ms": "${file:/no/such/file:key}"}, "readable file")]:
+            ({"num.io.threads": "17"}, "double the current value"),
+            ({"ssl.keystore.location": "/k"}, "listener.name.<listener>"),
+            ({"listeners": "NONSENSE"}, "listeners"),
+            ({"listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT"}, "cannot change"),
+            (self.listener("SSL"), "ssl.keystore.location"),
+            (self.listener("PLAINTEXT", self.port + 1), "cannot be bound"),
+            ({**FILE_PROVIDER, "log.retention.ms": "${file:/no/such/file:key}"}, "readable file"),
+        ]:
             with self.subTest(text):
                 result = self.try_alter({**configs, "log.segment.delete.delay.ms": "5"})
                 self.assertEqual(result["ErrorCode"], INVALID_REQUEST)
                 self.assertIn(text, result["ErrorMessage"])
-        legacy = self.connection.ask("AlterConfigs", 2, Resources=[
-            {"ResourceType": BROKER, "ResourceName": "1", "Configs": [{"Name": "num.io.threads", "Value": "17"}]}])
+        legacy = self.connection.ask(
+            "AlterConfigs",
+            2,
+            Resources=[
+                {"ResourceType": BROKER, "ResourceName": "1", "Configs": [{"Name": "num.io.threads", "Value": "17"}]}
+            ],
+        )
         self.assertEqual(legacy["Responses"][0]["ErrorCode"], INVALID_REQUEST)
         self.alter({"num.io.threads": "16"})
         self.assertEqual(set(self.dynamic()), {"num.io.threads", "log.roll.ms"})
@@ -200,7 +242,8 @@ class BrokerConfigs(NodeCase):
                 self.restart()
             self.eventually(lambda: self.can_log_in("hunter2"))
             self.eventually(
-                lambda: self.produce(50)["Responses"][0]["PartitionResponses"][0]["ErrorCode"] == MESSAGE_TOO_LARGE)
+                lambda: self.produce(50)["Responses"][0]["PartitionResponses"][0]["ErrorCode"] == MESSAGE_TOO_LARGE
+            )
             self.assertEqual(self.dynamic("")["message.max.bytes"], limit)
 
     def test_a_listener_has_its_own_connection_count_and_rate(self):
@@ -211,8 +254,9 @@ class BrokerConfigs(NodeCase):
         self.assertTrue(self.is_served(self.connect()))
         first.close()
         self.eventually(lambda: self.is_served(self.connect(self.extra)))
-        self.alter({"listener.name.extra.max.connections": None,
-                    "listener.name.extra.max.connection.creation.rate": "10"})
+        self.alter(
+            {"listener.name.extra.max.connections": None, "listener.name.extra.max.connection.creation.rate": "10"}
+        )
         # Connections over the rate wait, and none is closed.
         self.assertTrue(all(map(self.is_served, [self.connect(self.extra) for _ in range(25)])))
         delays = "martlet_connection_accept_throttle_milliseconds_total"
@@ -231,9 +275,20 @@ class InterNodeCredentials(unittest.TestCase):
             both = (f'user_{NODE[0]}="{NODE[1]}"', 'user_next="new"')
             for jaas in (plain(*NODE, *both), plain("next", "new", *both), plain("next", "new", both[1])):
                 for number in cluster.nodes:
-                    run("configs", "--bootstrap-server", cluster.bootstrap, "--command-config", path, "--alter",
-                        "--entity-type", "brokers", "--entity-name", str(number), "--add-config",
-                        f"listener.name.controller.plain.sasl.jaas.config=[{jaas}]")
+                    run(
+                        "configs",
+                        "--bootstrap-server",
+                        cluster.bootstrap,
+                        "--command-config",
+                        path,
+                        "--alter",
+                        "--entity-type",
+                        "brokers",
+                        "--entity-name",
+                        str(number),
+                        "--add-config",
+                        f"listener.name.controller.plain.sasl.jaas.config=[{jaas}]",
+                    )
             cluster.nodes[3].kill()
             cluster.nodes[3].start()
             cluster.nodes[3].wait_ready(60)
@@ -241,8 +296,17 @@ class InterNodeCredentials(unittest.TestCase):
 
 class RequestQuotas(NodeCase):
     def set_quota(self, *arguments):
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type", "clients",
-            "--entity-name", "wire", *arguments)
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--entity-type",
+            "clients",
+            "--entity-name",
+            "wire",
+            *arguments,
+        )
 
     def fetch(self, replica):
         return self.connection.ask("Fetch", 12, ReplicaId=replica, MaxWaitMs=0, SessionEpoch=-1, Topics=[])

@@ -15,9 +15,9 @@ from collections import Counter
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 
+from cluster import run  # noqa: E402
 from copier import CLIENTS, PARTITIONS, REQUEST  # noqa: E402
 from group_case import GroupCase  # noqa: E402
-from cluster import run  # noqa: E402
 
 SOURCE = "source"
 # The time in seconds after which a client that makes no progress is considered stuck.
@@ -39,7 +39,8 @@ class Copier:
         self.began = time.monotonic()
         self.process = subprocess.Popen(
             [sys.executable, os.path.join(HERE, "copier.py"), self.client, self.test.servers(), SOURCE, self.client],
-            stderr=self.errors)
+            stderr=self.errors,
+        )
 
     def restart_if_exited(self):
         if self.process.poll() is not None:
@@ -58,8 +59,7 @@ class Copier:
 
 class ExactlyOnce(GroupCase):
     # With one partition per internal topic, all clients share the same coordinators.
-    PROPERTIES = {
-        **GroupCase.PROPERTIES, "transaction_state_log_num_partitions": 1, "offsets_topic_num_partitions": 1}
+    PROPERTIES = {**GroupCase.PROPERTIES, "transaction_state_log_num_partitions": 1, "offsets_topic_num_partitions": 1}
 
     def setUp(self):
         from confluent_kafka import Consumer, TopicPartition
@@ -74,9 +74,15 @@ class ExactlyOnce(GroupCase):
         self.addCleanup(self.end_writing)
         self.copiers = [Copier(self, client) for client in CLIENTS]
         self.seen = {client: Counter() for client in CLIENTS}
-        self.reader = Consumer({
-            "bootstrap.servers": self.cluster.bootstrap, "group.id": "unused", "isolation.level": "read_committed",
-            "enable.auto.commit": False, "socket.timeout.ms": REQUEST})
+        self.reader = Consumer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "group.id": "unused",
+                "isolation.level": "read_committed",
+                "enable.auto.commit": False,
+                "socket.timeout.ms": REQUEST,
+            }
+        )
         self.addCleanup(self.reader.close)
         self.reader.assign([TopicPartition(client, n, 0) for client in CLIENTS for n in range(PARTITIONS)])
 
@@ -95,8 +101,9 @@ class ExactlyOnce(GroupCase):
         """Produces records until the test stops it, and stores the acknowledged values."""
         from confluent_kafka import Producer
 
-        producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "socket.timeout.ms": REQUEST})
+        producer = Producer(
+            {"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "socket.timeout.ms": REQUEST}
+        )
 
         def delivered(error, message):
             if error is None:
@@ -124,9 +131,13 @@ class ExactlyOnce(GroupCase):
         goal = list(self.written)
         while behind := [one for one in self.copiers if not all(v in self.seen[one.client] for v in goal)]:
             if time.monotonic() - since > WAIT_LIMIT:
-                self.fail("\n".join(
-                    f"{one.client} has copied {len(self.seen[one.client])} of {len(goal)} in {one.lives} lives, "
-                    f"which ended {', '.join(one.ends)}: {one.tail()}" for one in behind))
+                self.fail(
+                    "\n".join(
+                        f"{one.client} has copied {len(self.seen[one.client])} of {len(goal)} in {one.lives} lives, "
+                        f"which ended {', '.join(one.ends)}: {one.tail()}"
+                        for one in behind
+                    )
+                )
             self.poll_reader()
         return time.monotonic() - since
 
@@ -148,8 +159,11 @@ class ExactlyOnce(GroupCase):
         self.frozen.resume()
         self.end_writing()
         took.append(self.catch_up())
-        print("\nat the start, after a kill, after a pause and at the end all was copied in "
-              + ", ".join(f"{seconds:.1f}" for seconds in took) + f" s; lives: {[one.lives for one in self.copiers]}")
+        print(
+            "\nat the start, after a kill, after a pause and at the end all was copied in "
+            + ", ".join(f"{seconds:.1f}" for seconds in took)
+            + f" s; lives: {[one.lives for one in self.copiers]}"
+        )
         for client, seen in self.seen.items():
             self.assertEqual({value: count for value, count in seen.items() if count != 1}, {}, client)
             self.assertLessEqual(set(self.written), set(seen), client)

@@ -54,17 +54,23 @@ class Programs:
     def build_go(cls, folder):
         # Build offline, with the distribution's Go toolchain and source packages.
         environment = dict(
-            os.environ, GOPATH=GO_PATH, GO111MODULE="off", GOFLAGS="",
-            GOCACHE=os.path.join(cls.directory, "cache"))
+            os.environ, GOPATH=GO_PATH, GO111MODULE="off", GOFLAGS="", GOCACHE=os.path.join(cls.directory, "cache")
+        )
         subprocess.run(
             ["go", "build", "-o", cls.program, os.path.join(HERE, "Programs", folder, "main.go")],
-            env=environment, check=True, timeout=400)
+            env=environment,
+            check=True,
+            timeout=400,
+        )
 
     def start(self, what, topic, count=0, **environment):
         return subprocess.Popen(
-            [*self.command, what, self.cluster.bootstrap, topic, str(count)], text=True,
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-            env={**os.environ, **self.environment, **environment})
+            [*self.command, what, self.cluster.bootstrap, topic, str(count)],
+            text=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            env={**os.environ, **self.environment, **environment},
+        )
 
     # The timeout allows for a machine ten times slower than usual, where each unbatched record takes 17 ms.
     def ended(self, process, timeout=240):
@@ -160,7 +166,9 @@ class Librdkafka(Programs, unittest.TestCase):
         source = os.path.join(HERE, "Programs", "librdkafka", "main.c")
         subprocess.run(
             ["cc", "-Wall", "-Wextra", "-Werror", "-O1", "-o", cls.program, source, "-lrdkafka"],
-            check=True, timeout=120)
+            check=True,
+            timeout=120,
+        )
 
 
 if __name__ == "__main__":

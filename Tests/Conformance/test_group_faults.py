@@ -27,13 +27,28 @@ WAIT_LIMIT = 60
 def console_consumer(bootstrap, group, topic, protocol, session):
     properties = ["auto.commit.interval.ms=200", f"group.protocol={protocol}"]
     if protocol == "classic":
-        properties += [f"session.timeout.ms={session}", f"heartbeat.interval.ms={HEARTBEAT}",
-                       "partition.assignment.strategy=range"]
-    return [BINARY, "console-consumer", "--bootstrap-server", bootstrap, "--topic", topic,
-            "--group", group, "--from-beginning",
-            *(word for name in ("partition=true", "offset=true", "value=false")
-              for word in ("--formatter-property", f"print.{name}")),
-            *(word for each in properties for word in ("--command-property", each))]
+        properties += [
+            f"session.timeout.ms={session}",
+            f"heartbeat.interval.ms={HEARTBEAT}",
+            "partition.assignment.strategy=range",
+        ]
+    return [
+        BINARY,
+        "console-consumer",
+        "--bootstrap-server",
+        bootstrap,
+        "--topic",
+        topic,
+        "--group",
+        group,
+        "--from-beginning",
+        *(
+            word
+            for name in ("partition=true", "offset=true", "value=false")
+            for word in ("--formatter-property", f"print.{name}")
+        ),
+        *(word for each in properties for word in ("--command-property", each)),
+    ]
 
 
 class Member:
@@ -43,14 +58,20 @@ class Member:
         self.path = os.path.join(test.directory, f"{group.name}-{client}-{time.monotonic_ns()}")
         bootstrap = test.cluster.bootstrap
         if client == "martlet":
-            command = console_consumer(
-                bootstrap, group.name, test.topic, group.protocol, test.SESSION)
+            command = console_consumer(bootstrap, group.name, test.topic, group.protocol, test.SESSION)
         else:
             program = [sys.executable, os.path.join(HERE, "group_member.py"), client]
             if client == "java":
                 program = java_client.command(os.path.join(HERE, "Programs", "java"), "Member")
-            command = [*program, bootstrap, group.name, test.topic, group.protocol, str(test.SESSION),
-                       *([instance] if instance else [])]
+            command = [
+                *program,
+                bootstrap,
+                group.name,
+                test.topic,
+                group.protocol,
+                str(test.SESSION),
+                *([instance] if instance else []),
+            ]
         with open(self.path, "w") as output:
             self.process = subprocess.Popen(command, stdout=output, stderr=subprocess.DEVNULL)
         test.addCleanup(self.kill)
@@ -107,8 +128,16 @@ class Group:
             self.committed[partition] = max(offset, before)
 
     def describe(self, *options):
-        return run("consumer-groups", "--bootstrap-server", self.test.cluster.bootstrap, "--describe",
-                   "--group", self.name, *options, check=False).stdout
+        return run(
+            "consumer-groups",
+            "--bootstrap-server",
+            self.test.cluster.bootstrap,
+            "--describe",
+            "--group",
+            self.name,
+            *options,
+            check=False,
+        ).stdout
 
     def coordinator(self):
         """Returns the node that coordinates the group."""
@@ -117,15 +146,17 @@ class Group:
 
     def state(self):
         """Returns the group's state as `consumer-groups --list` prints it."""
-        shown = run("consumer-groups", "--bootstrap-server", self.test.cluster.bootstrap, "--list",
-                    "--state", check=False).stdout
+        shown = run(
+            "consumer-groups", "--bootstrap-server", self.test.cluster.bootstrap, "--list", "--state", check=False
+        ).stdout
         states = [line.split() for line in shown.splitlines() if line.startswith(self.name)]
         return states[0][1] if states else None
 
     def owners(self):
         """Returns the member id and the partitions of each static member, keyed by instance id."""
-        rows = [line.split() for line in self.describe("--members", "--verbose").splitlines()
-                if line.startswith(self.name)]
+        rows = [
+            line.split() for line in self.describe("--members", "--verbose").splitlines() if line.startswith(self.name)
+        ]
         return {row[2]: (row[1], row[-1]) for row in rows}
 
 
@@ -137,11 +168,15 @@ class GroupFaultCase(unittest.TestCase):
 
     def setUp(self):
         self.cluster = Cluster(
-            3, group_initial_rebalance_delay_ms=200, group_min_session_timeout_ms=1000,
+            3,
+            group_initial_rebalance_delay_ms=200,
+            group_min_session_timeout_ms=1000,
             group_consumer_min_session_timeout_ms=1000,
             group_consumer_session_timeout_ms=self.SESSION,
             group_consumer_min_heartbeat_interval_ms=100,
-            group_consumer_heartbeat_interval_ms=HEARTBEAT, offsets_topic_num_partitions=3)
+            group_consumer_heartbeat_interval_ms=HEARTBEAT,
+            offsets_topic_num_partitions=3,
+        )
         self.addCleanup(self.cluster.stop)
         self.cluster.start()
         directory = tempfile.TemporaryDirectory()
@@ -174,8 +209,7 @@ class GroupFaultCase(unittest.TestCase):
         while not self.stopping.wait(0.05):
             for partition in range(PARTITIONS):
                 number += 1
-                producer.produce(
-                    self.topic, str(number).encode(), partition=partition, on_delivery=delivered)
+                producer.produce(self.topic, str(number).encode(), partition=partition, on_delivery=delivered)
             producer.poll(0)
         producer.flush(WAIT_LIMIT)
 
@@ -185,7 +219,8 @@ class GroupFaultCase(unittest.TestCase):
             if time.monotonic() > deadline:
                 # During a rebalance, only the member list shows which member the group is waiting for.
                 reported = (
-                    group.describe(*view) for group in self.groups for view in ((), ("--members",), ("--history",)))
+                    group.describe(*view) for group in self.groups for view in ((), ("--members",), ("--history",))
+                )
                 self.fail(f"{what} {missing()}\n" + "".join(reported))
             for group in self.groups:
                 group.watch_commits()
@@ -194,8 +229,9 @@ class GroupFaultCase(unittest.TestCase):
         """Waits until each group has read newly acknowledged records in all partitions. Returns the elapsed seconds."""
         since = time.monotonic()
         before = {partition: len(self.written.get(partition, [])) for partition in range(PARTITIONS)}
-        self.until(lambda: all(len(self.written.get(p, [])) > n for p, n in before.items()),
-                   "more records are acknowledged")
+        self.until(
+            lambda: all(len(self.written.get(p, [])) > n for p, n in before.items()), "more records are acknowledged"
+        )
         goal = {(partition, offsets[-1]) for partition, offsets in list(self.written.items())}
         self.until(lambda: all(goal <= group.seen() for group in self.groups), "the groups resume consuming")
         return time.monotonic() - since
@@ -204,8 +240,11 @@ class GroupFaultCase(unittest.TestCase):
         self.end_writing()
         everything = {(p, offset) for p, offsets in self.written.items() for offset in offsets}
         for group in self.groups:
-            self.until(lambda: everything <= group.seen(), f"{group.name} reads every record; missing:",
-                       lambda: sorted(everything - group.seen())[:50])
+            self.until(
+                lambda: everything <= group.seen(),
+                f"{group.name} reads every record; missing:",
+                lambda: sorted(everything - group.seen())[:50],
+            )
             self.until(lambda: group.state() == "Stable", f"{group.name} is stable")
             self.assertEqual(group.went_back, [])
             self.assertEqual(len(group.committed), PARTITIONS)
@@ -240,8 +279,11 @@ class GroupFaults(GroupFaultCase):
         since = time.monotonic()
         self.finish()
         took.append(time.monotonic() - since)
-        print("\nat the start, after each fault and at the end all was read in "
-              + ", ".join(f"{seconds:.1f}" for seconds in took) + " s")
+        print(
+            "\nat the start, after each fault and at the end all was read in "
+            + ", ".join(f"{seconds:.1f}" for seconds in took)
+            + " s"
+        )
 
 
 class StaticMembers(GroupFaultCase):
@@ -254,8 +296,10 @@ class StaticMembers(GroupFaultCase):
                 group.join("librdkafka", instance)
         self.catch_up()
         for group in self.groups:
-            self.until(lambda: sorted(group.owners()) == ["one", "two"]
-                       and group.state() == "Stable", f"{group.name} has both instances")
+            self.until(
+                lambda: sorted(group.owners()) == ["one", "two"] and group.state() == "Stable",
+                f"{group.name} has both instances",
+            )
         before = [group.owners() for group in self.groups]
         self.cluster.kill_and_restart(WAIT_LIMIT)
         self.catch_up()
@@ -267,8 +311,10 @@ class StaticMembers(GroupFaultCase):
         classic.join("librdkafka", "one")
         self.until(lambda: classic.owners()["one"][0] != before[0]["one"][0], "the member has rejoined")
         self.catch_up()
-        self.assertEqual({name: owns for name, (_, owns) in classic.owners().items()},
-                         {name: owns for name, (_, owns) in before[0].items()})
+        self.assertEqual(
+            {name: owns for name, (_, owns) in classic.owners().items()},
+            {name: owns for name, (_, owns) in before[0].items()},
+        )
         self.finish()
 
 

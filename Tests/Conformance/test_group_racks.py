@@ -14,8 +14,8 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from group_case import GroupCase  # noqa: E402
 from cluster import BINARY, Cluster, run  # noqa: E402
+from group_case import GroupCase  # noqa: E402
 
 # Each partition has one replica, so it is in one rack.
 PLACES = [1, 2, 3, 1, 2, 3]
@@ -31,9 +31,23 @@ class SwiftMember:
         properties.write(f"client.rack=rack-{rack}\nmetadata.max.age.ms=500\n")
         properties.flush()
         self.process = subprocess.Popen(
-            [BINARY, "verifiable-consumer", "--bootstrap-server", case.cluster.bootstrap, "--topic", topic, "--group-id", group,
-             "--command-config", properties.name, *more],
-            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+            [
+                BINARY,
+                "verifiable-consumer",
+                "--bootstrap-server",
+                case.cluster.bootstrap,
+                "--topic",
+                topic,
+                "--group-id",
+                group,
+                "--command-config",
+                properties.name,
+                *more,
+            ],
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            text=True,
+        )
         case.addCleanup(self.process.stdout.close)
         case.addCleanup(self.process.wait)
         case.addCleanup(self.process.kill)
@@ -49,8 +63,11 @@ class SwiftMember:
 
 
 class GroupRacks(GroupCase):
-    PROPERTIES = {**GroupCase.PROPERTIES, "group_consumer_min_heartbeat_interval_ms": 200,
-                  "group_consumer_heartbeat_interval_ms": 300}
+    PROPERTIES = {
+        **GroupCase.PROPERTIES,
+        "group_consumer_min_heartbeat_interval_ms": 200,
+        "group_consumer_heartbeat_interval_ms": 300,
+    }
 
     @classmethod
     def setUpClass(cls):
@@ -63,18 +80,40 @@ class GroupRacks(GroupCase):
     def rack_topic(self):
         """Creates a topic with two partitions in each rack and returns its name."""
         name = self.id().split(".")[-1].replace("test_", "")
-        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", name,
-            "--replica-assignment", ",".join(map(str, PLACES)))
+        run(
+            "topics",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--create",
+            "--topic",
+            name,
+            "--replica-assignment",
+            ",".join(map(str, PLACES)),
+        )
         return name
 
     def exchange(self, topic):
         """Swaps the brokers of partitions 0 and 1."""
         with tempfile.NamedTemporaryFile("w", suffix=".json") as plan:
-            json.dump({"version": 1, "partitions": [
-                {"topic": topic, "partition": partition, "replicas": [PLACES[1 - partition]]} for partition in (0, 1)]}, plan)
+            json.dump(
+                {
+                    "version": 1,
+                    "partitions": [
+                        {"topic": topic, "partition": partition, "replicas": [PLACES[1 - partition]]}
+                        for partition in (0, 1)
+                    ],
+                },
+                plan,
+            )
             plan.flush()
-            run("reassign-partitions", "--bootstrap-server", self.cluster.bootstrap, "--execute",
-                "--reassignment-json-file", plan.name)
+            run(
+                "reassign-partitions",
+                "--bootstrap-server",
+                self.cluster.bootstrap,
+                "--execute",
+                "--reassignment-json-file",
+                plan.name,
+            )
 
     NEAR = [{0, 3}, {1, 4}, {2, 5}]
     EXCHANGED = [{1, 3}, {0, 4}, {2, 5}]
@@ -84,9 +123,17 @@ class GroupRacks(GroupCase):
 
         members = []
         for rack in (1, 2, 3):
-            members.append(Consumer({
-                "bootstrap.servers": self.cluster.bootstrap, "group.id": topic, "client.rack": f"rack-{rack}",
-                "topic.metadata.refresh.interval.ms": 500, **more}))
+            members.append(
+                Consumer(
+                    {
+                        "bootstrap.servers": self.cluster.bootstrap,
+                        "group.id": topic,
+                        "client.rack": f"rack-{rack}",
+                        "topic.metadata.refresh.interval.ms": 500,
+                        **more,
+                    }
+                )
+            )
             members[-1].subscribe([topic])
             self.addCleanup(members[-1].close)
 
@@ -123,8 +170,9 @@ class GroupRacks(GroupCase):
 
     def test_server_side_range_assignor_is_rack_aware_for_librdkafka(self):
         topic = self.rack_topic()
-        self.check_rack_changes(topic, self.librdkafka_members(
-            topic, **{"group.protocol": "consumer", "group.remote.assignor": "range"}))
+        self.check_rack_changes(
+            topic, self.librdkafka_members(topic, **{"group.protocol": "consumer", "group.remote.assignor": "range"})
+        )
 
     def test_swift_client_gets_a_rack_aware_assignment_with_the_classic_protocol(self):
         self.check_swift_client("--assignment-strategy", "org.apache.kafka.clients.consumer.RangeAssignor")

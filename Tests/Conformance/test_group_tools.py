@@ -7,8 +7,8 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from group_case import GroupCase  # noqa: E402
 from cluster import run  # noqa: E402
+from group_case import GroupCase  # noqa: E402
 
 # The timestamp of the first record. Each of the two partitions gets ten records, one second apart.
 MIDNIGHT = 1_767_225_600_000
@@ -54,15 +54,16 @@ class GroupTools(GroupCase):
         self.assertIn(topic, reported)
         self.assertEqual(self.offsets(topic, topic), [-1, -1])
         for method, wanted in (
-                (["--to-earliest"], [0, 0]),
-                (["--to-latest"], [COUNT, COUNT]),
-                (["--to-offset", "4"], [4, 4]),
-                (["--shift-by", "-3"], [1, 1]),
-                (["--shift-by", "100"], [COUNT, COUNT]),
-                (["--to-datetime", "2026-01-01T00:00:05.000Z"], [5, 5]),
-                (["--to-current"], [5, 5]),
-                (["--by-duration", "PT0S"], [COUNT, COUNT]),
-                (["--by-duration", "P36500D"], [0, 0])):
+            (["--to-earliest"], [0, 0]),
+            (["--to-latest"], [COUNT, COUNT]),
+            (["--to-offset", "4"], [4, 4]),
+            (["--shift-by", "-3"], [1, 1]),
+            (["--shift-by", "100"], [COUNT, COUNT]),
+            (["--to-datetime", "2026-01-01T00:00:05.000Z"], [5, 5]),
+            (["--to-current"], [5, 5]),
+            (["--by-duration", "PT0S"], [COUNT, COUNT]),
+            (["--by-duration", "P36500D"], [0, 0]),
+        ):
             reset(*method)
             self.assertEqual(self.offsets(topic, topic), wanted, method)
         # Reset a single partition, then reset from an exported file.
@@ -81,8 +82,11 @@ class GroupTools(GroupCase):
         member = self.librdkafka(topic, topic, **{"group.instance.id": "one"})
         self.read([member], 2 * COUNT)
         member.commit(asynchronous=False)
-        for action in (["--reset-offsets", "--topic", topic, "--to-earliest", "--execute"],
-                       ["--delete-offsets", "--topic", topic], ["--delete"]):
+        for action in (
+            ["--reset-offsets", "--topic", topic, "--to-earliest", "--execute"],
+            ["--delete-offsets", "--topic", topic],
+            ["--delete"],
+        ):
             done = self.tool("--group", topic, *action, check=False)
             self.assertNotEqual(done.returncode, 0, action)
         self.assertEqual(self.offsets(topic, topic), [COUNT, COUNT])
@@ -102,30 +106,41 @@ class GroupTools(GroupCase):
     def test_consumer_groups_tool_shows_lag_and_group_state(self):
         topic = self.timestamped_topic()
         self.tool("--reset-offsets", "--group", topic, "--topic", topic, "--to-offset", "4", "--execute")
-        rows = [line.split() for line in self.tool("--describe", "--group", topic).stdout.splitlines()
-                if line.startswith(topic)]
-        self.assertEqual([row[2:6] for row in sorted(rows)],
-                         [[str(n), "4", str(COUNT), str(COUNT - 4)] for n in range(2)])
+        rows = [
+            line.split()
+            for line in self.tool("--describe", "--group", topic).stdout.splitlines()
+            if line.startswith(topic)
+        ]
+        self.assertEqual(
+            [row[2:6] for row in sorted(rows)], [[str(n), "4", str(COUNT), str(COUNT - 4)] for n in range(2)]
+        )
         listed = [line.split() for line in self.tool("--list", "--state", "Empty").stdout.splitlines()]
         self.assertIn([topic, "Empty"], listed)
         # The configs tool also lists groups that have no dynamic configs.
         configs = ["configs", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--entity-type", "groups"]
         self.assertIn(f"Dynamic configs for group {topic} are:\n", run(*configs).stdout)
-        self.assertEqual(run(*configs, "--entity-name", "missing").stdout,
-                         "The group 'missing' doesn't exist and doesn't have dynamic config.\n")
+        self.assertEqual(
+            run(*configs, "--entity-name", "missing").stdout,
+            "The group 'missing' doesn't exist and doesn't have dynamic config.\n",
+        )
         self.assertNotIn(topic, self.tool("--list", "--state", "Stable").stdout)
 
     def test_reset_offsets_from_an_invalid_file_fails_and_keeps_the_offsets(self):
         topic = self.timestamped_topic()
         self.tool("--reset-offsets", "--group", topic, "--topic", topic, "--to-offset", "4", "--execute")
         for text, output in (
-                (f"{topic},0\n", "is not topic,partition,offset"), (f"{topic},x,3\n", "is not topic,partition,offset"),
-                ("nowhere,0,3\n", '"nowhere" do not exist'), (f"{topic},0,3\n{topic},77,3\n", f'"{topic}-77" do not exist'),
-                ("", "No reset plan")):
+            (f"{topic},0\n", "is not topic,partition,offset"),
+            (f"{topic},x,3\n", "is not topic,partition,offset"),
+            ("nowhere,0,3\n", '"nowhere" do not exist'),
+            (f"{topic},0,3\n{topic},77,3\n", f'"{topic}-77" do not exist'),
+            ("", "No reset plan"),
+        ):
             with tempfile.NamedTemporaryFile("w", suffix=".csv") as file:
                 file.write(text)
                 file.flush()
-                done = self.tool("--reset-offsets", "--group", topic, "--from-file", file.name, "--execute", check=False)
+                done = self.tool(
+                    "--reset-offsets", "--group", topic, "--from-file", file.name, "--execute", check=False
+                )
             self.assertNotEqual(done.returncode, 0, text)
             self.assertIn(output, done.stdout + done.stderr)
             self.assertEqual(self.offsets(topic, topic), [4, 4])

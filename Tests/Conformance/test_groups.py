@@ -12,8 +12,8 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from group_case import RECORDS, GroupCase  # noqa: E402
 from cluster import decode_binary  # noqa: E402
+from group_case import RECORDS, GroupCase  # noqa: E402
 from wire import Connection, RequestSpec  # noqa: E402
 
 
@@ -28,18 +28,25 @@ class Groups(GroupCase):
         first = self.librdkafka(topic, topic, **options)
         second = self.librdkafka(topic, topic, **options)
         self.until(
-            lambda: (first.poll(0.05), second.poll(0.05)) and first.assignment()
-            and second.assignment() and len(first.assignment() + second.assignment()) == 4,
-            "the members share the partitions")
+            lambda: (
+                (first.poll(0.05), second.poll(0.05))
+                and first.assignment()
+                and second.assignment()
+                and len(first.assignment() + second.assignment()) == 4
+            ),
+            "the members share the partitions",
+        )
         parts = [{p.partition for p in c.assignment()} for c in (first, second)]
         self.assertEqual(parts[0] | parts[1], {0, 1, 2, 3})
         self.assertEqual(parts[0] & parts[1], set())
         first.close()
         self.until(
             lambda: second.poll(0.05) is not None or len(second.assignment()) == 4,
-            "the remaining member owns all partitions")
+            "the remaining member owns all partitions",
+        )
         self.until(
-            lambda: second.poll(0.05) is None and len(second.assignment()) == 4, "all four partitions are assigned")
+            lambda: second.poll(0.05) is None and len(second.assignment()) == 4, "all four partitions are assigned"
+        )
         second.close()
 
     def test_librdkafka_members_split_partitions_with_the_range_assignor(self):
@@ -147,10 +154,14 @@ class Groups(GroupCase):
 
         topic = self.filled_topic()
         options = {
-            "bootstrap_servers": self.cluster.bootstrap.split(","), "group_id": topic,
-            "auto_offset_reset": "earliest", "enable_auto_commit": False,
-            "session_timeout_ms": 6000, "heartbeat_interval_ms": 500,
-            "consumer_timeout_ms": 5000}
+            "bootstrap_servers": self.cluster.bootstrap.split(","),
+            "group_id": topic,
+            "auto_offset_reset": "earliest",
+            "enable_auto_commit": False,
+            "session_timeout_ms": 6000,
+            "heartbeat_interval_ms": 500,
+            "consumer_timeout_ms": 5000,
+        }
         consumer = KafkaConsumer(topic, **options)
         got = {(r.partition, r.offset) for r in consumer}
         self.assertEqual(len(got), RECORDS)
@@ -167,8 +178,12 @@ class Groups(GroupCase):
 
         async def read(count):
             consumer = AIOKafkaConsumer(
-                topic, bootstrap_servers=self.cluster.bootstrap, group_id=topic,
-                auto_offset_reset="earliest", enable_auto_commit=False)
+                topic,
+                bootstrap_servers=self.cluster.bootstrap,
+                group_id=topic,
+                auto_offset_reset="earliest",
+                enable_auto_commit=False,
+            )
             await consumer.start()
             try:
                 got = []
@@ -189,8 +204,18 @@ class Groups(GroupCase):
     @unittest.skipUnless(shutil.which("kcat"), "kcat is not installed")
     def test_kcat_group_consumer_resumes_from_committed_offsets(self):
         topic = self.filled_topic()
-        command = ["kcat", "-b", self.cluster.bootstrap, "-G", topic, "-e", "-q",
-                   "-X", "auto.offset.reset=earliest", topic]
+        command = [
+            "kcat",
+            "-b",
+            self.cluster.bootstrap,
+            "-G",
+            topic,
+            "-e",
+            "-q",
+            "-X",
+            "auto.offset.reset=earliest",
+            topic,
+        ]
         first = subprocess.run(command, capture_output=True, text=True, timeout=60)
         self.assertEqual(len(first.stdout.split()), RECORDS, first.stderr)
         second = subprocess.run(command, capture_output=True, text=True, timeout=60)
@@ -224,6 +249,7 @@ class Groups(GroupCase):
 
         topic = self.filled_topic(1)
         node = self.cluster.nodes[self.coordinator(topic)]
+
         def commits(group, kept):
             """Commits with OffsetCommit v2, which carries a retention time. `kept` is that time in milliseconds."""
             body = struct.pack(">hhih4s", 8, 2, 1, 4, b"test") + self.string(group)
@@ -240,8 +266,7 @@ class Groups(GroupCase):
 
         probes = {}
         for group in (topic, topic + "-kept"):
-            probes[group] = Consumer(
-                {"bootstrap.servers": self.cluster.bootstrap, "group.id": group})
+            probes[group] = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": group})
             self.addCleanup(probes[group].close)
 
         def offset(group):
@@ -273,8 +298,8 @@ class Groups(GroupCase):
 
         # KIP-699: the response has one entry for each key.
         found = send_request(
-            metadata.FindCoordinatorRequest(key_type=0, coordinator_keys=groups),
-            metadata.FindCoordinatorResponse, 4).coordinators
+            metadata.FindCoordinatorRequest(key_type=0, coordinator_keys=groups), metadata.FindCoordinatorResponse, 4
+        ).coordinators
         self.assertEqual([each.key for each in found], groups)
         nodes = {each.key: each.node_id for each in found}
         self.assertEqual(nodes, {group: self.coordinator(group) for group in groups})
@@ -287,9 +312,11 @@ class Groups(GroupCase):
             self.addCleanup(connection.close)
             reply = send_request(
                 consumer.OffsetFetchRequest(
-                    groups=[wanted(group_id=group, topics=topics) for group in groups],
-                    require_stable=True),
-                consumer.OffsetFetchResponse, 8)
+                    groups=[wanted(group_id=group, topics=topics) for group in groups], require_stable=True
+                ),
+                consumer.OffsetFetchResponse,
+                8,
+            )
             self.assertEqual([each.group_id for each in reply.groups], groups)
             for each in reply.groups:
                 if nodes[each.group_id] != node.number:
@@ -305,10 +332,11 @@ class Groups(GroupCase):
         """Sends a request to the group's coordinator and returns the response body."""
         header = struct.pack(">hhih4s", key, version, 1, 4, b"test") + (b"\0" if flexible else b"")
         with socket.create_connection(
-                ("127.0.0.1", self.cluster.nodes[self.coordinator(group)].port), 10) as connection:
+            ("127.0.0.1", self.cluster.nodes[self.coordinator(group)].port), 10
+        ) as connection:
             connection.sendall(struct.pack(">i", len(header + body)) + header + body)
             reply = connection.recv(65536)
-        return reply[9 if flexible else 8:]
+        return reply[9 if flexible else 8 :]
 
     def join(self, group, assignor, session=10000):
         """Sends JoinGroup v1 as a new member and returns the error code."""
@@ -328,6 +356,7 @@ class Groups(GroupCase):
 
     def consumer_heartbeat(self, group, epoch, assignor):
         """Sends ConsumerGroupHeartbeat v1 and returns the error code."""
+
         def compact(text):
             return bytes([len(text) + 1]) + text.encode()
 
@@ -338,8 +367,7 @@ class Groups(GroupCase):
 
     def test_invalid_group_requests_are_rejected_without_disrupting_the_group(self):
         topic = self.filled_topic()
-        members = [self.librdkafka(topic, topic, **{"partition.assignment.strategy": "range"})
-                   for _ in range(2)]
+        members = [self.librdkafka(topic, topic, **{"partition.assignment.strategy": "range"}) for _ in range(2)]
 
         def parts():
             for member in members:
@@ -390,9 +418,11 @@ class StalledCoordinator(GroupCase):
         self.addCleanup(connection.close)
         wanted = consumer.OffsetFetchRequest.OffsetFetchRequestGroup
         spec = RequestSpec(
-            consumer.OffsetFetchRequest, consumer.OffsetFetchResponse,
-            lambda _: consumer.OffsetFetchRequest(
-                groups=[wanted(group_id=group, topics=None)], require_stable=False), None)
+            consumer.OffsetFetchRequest,
+            consumer.OffsetFetchResponse,
+            lambda _: consumer.OffsetFetchRequest(groups=[wanted(group_id=group, topics=None)], require_stable=False),
+            None,
+        )
         # The node that handled FindCoordinator may have received the metadata before the coordinator did.
         self.until(lambda: connection.call(spec, 8).groups[0].error_code == 0, "the coordinator is available")
         node.pause()

@@ -16,21 +16,19 @@ sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
 sys.path.insert(0, os.path.join(HERE, "..", "Formats", "WireMessagesTests"))
 
 import independent_codec  # noqa: E402
+
 import java_client  # noqa: E402
 from cluster import run  # noqa: E402
 
 PROGRAMS = os.path.join(HERE, "Programs", "java")
 # Fields that have another name in the client's version of Kafka.
-RENAMED = {
-    "GenerationIdOrMemberEpoch": "generationId",
-    "AcceptableRecoveryLagLegacy": "acceptableRecoveryLag",
-}
+RENAMED = {"GenerationIdOrMemberEpoch": "generationId", "AcceptableRecoveryLagLegacy": "acceptableRecoveryLag"}
 
 
 def oracle(*arguments, **more):
     done = subprocess.run(
-        [*java_client.command(PROGRAMS, "Oracle"), *arguments], capture_output=True, text=True,
-        timeout=120, **more)
+        [*java_client.command(PROGRAMS, "Oracle"), *arguments], capture_output=True, text=True, timeout=120, **more
+    )
     if done.returncode != 0:
         raise AssertionError(done.stderr[-3000:])
     return done.stdout.splitlines()
@@ -56,7 +54,8 @@ class Java(Programs, unittest.TestCase):
 
     def run_java(self, program, *arguments):
         done = subprocess.run(
-            [*java_client.command(PROGRAMS, program), *arguments], capture_output=True, text=True, timeout=120)
+            [*java_client.command(PROGRAMS, program), *arguments], capture_output=True, text=True, timeout=120
+        )
         self.assertEqual(done.returncode, 0, done.stderr[-3000:])
 
     def test_java_admin_client_operations_succeed(self):
@@ -74,8 +73,10 @@ class Java(Programs, unittest.TestCase):
 
     def test_kafka_java_classes_read_log_segments_in_every_compression_codec(self):
         # Cover batches as the producer compressed them and batches that the broker recompressed.
-        kept = {self.topic(1, f"-{codec}", compression_type=codec): codec
-                for codec in ["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]}
+        kept = {
+            self.topic(1, f"-{codec}", compression_type=codec): codec
+            for codec in ["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]
+        }
         self.run_java("Codecs", self.cluster.bootstrap, *kept)
         data = os.path.join(self.cluster.nodes[1].directory, "data")
         seen = oracle("segments", *(glob.glob(f"{data}/{topic}-0/*.log")[0] for topic in kept))
@@ -88,7 +89,12 @@ class Java(Programs, unittest.TestCase):
         known = {line.split(" ", 4)[0]: line.split(" ", 4)[1:] for line in oracle("apis")}
         # The client is from Kafka 4.3, and Kafka 4.4 added one version to each of these APIs.
         extended_in_kafka_4_4 = {
-            "ApiVersions", "DeleteGroups", "StreamsGroupDescribe", "StreamsGroupHeartbeat", "TxnOffsetCommit"}
+            "ApiVersions",
+            "DeleteGroups",
+            "StreamsGroupDescribe",
+            "StreamsGroupHeartbeat",
+            "TxnOffsetCommit",
+        }
         output = run("broker-api-versions", "--bootstrap-server", self.cluster.bootstrap).stdout
         for name, key, first, last in set(re.findall(r"(\w+)\((\d+)\): (\d+) to (\d+)", output)):
             with self.subTest(api=name):
@@ -114,8 +120,12 @@ class Messages(FieldByField, unittest.TestCase):
         if reason:
             self.skipTest(reason)
         samples = list(independent_codec.samples())
-        lines = oracle("messages", input="".join(
-            f"{message['name']}\t{version}\t{encoded.hex()}\n" for message, version, _, encoded in samples))
+        lines = oracle(
+            "messages",
+            input="".join(
+                f"{message['name']}\t{version}\t{encoded.hex()}\n" for message, version, _, encoded in samples
+            ),
+        )
         self.assertEqual(len(lines), len(samples))
         compared = 0
         for (message, version, value, encoded), line in zip(samples, lines):

@@ -6,8 +6,8 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from raw_client import RawClient, until  # noqa: E402
 from cluster import Cluster, run  # noqa: E402
+from raw_client import RawClient, until  # noqa: E402
 
 NONE, ILLEGAL_GENERATION, TOPIC_DENIED, UNSUPPORTED_VERSION, INVALID_CONFIG, INVALID_REQUEST = 0, 22, 29, 35, 40, 42
 GROUP_NOT_FOUND, UNKNOWN_TOPIC_ID, STALE_MEMBER_EPOCH, REBOOTSTRAP_REQUIRED = 69, 100, 113, 129
@@ -19,10 +19,15 @@ class SingleNode(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(
-            1, offsets_topic_num_partitions=1, transaction_state_log_num_partitions=1,
-            transaction_state_log_replication_factor=1, transaction_state_log_min_isr=1,
-            group_streams_initial_rebalance_delay_ms=0, allow_everyone_if_no_acl_found="true",
-            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+            1,
+            offsets_topic_num_partitions=1,
+            transaction_state_log_num_partitions=1,
+            transaction_state_log_replication_factor=1,
+            transaction_state_log_min_isr=1,
+            group_streams_initial_rebalance_delay_ms=0,
+            allow_everyone_if_no_acl_found="true",
+            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start(60)
 
@@ -41,12 +46,19 @@ class SingleNode(unittest.TestCase):
 
     def test_api_versions_v5_detects_a_misrouted_connection(self):
         def error(client, cluster, node):
-            return client.call("ApiVersions", 5, ClientSoftwareName="test", ClientSoftwareVersion="1",
-                               ClusterId=cluster, NodeId=node)["ErrorCode"]
+            return client.call(
+                "ApiVersions", 5, ClientSoftwareName="test", ClientSoftwareVersion="1", ClusterId=cluster, NodeId=node
+            )["ErrorCode"]
+
         ours = self.cluster.cluster_id
         for cluster, node, expected in (
-                (ours, 1, NONE), (None, -1, NONE), (ours, 2, REBOOTSTRAP_REQUIRED), ("other", 1, REBOOTSTRAP_REQUIRED),
-                (ours, -1, INVALID_REQUEST), (None, 1, INVALID_REQUEST)):
+            (ours, 1, NONE),
+            (None, -1, NONE),
+            (ours, 2, REBOOTSTRAP_REQUIRED),
+            ("other", 1, REBOOTSTRAP_REQUIRED),
+            (ours, -1, INVALID_REQUEST),
+            (None, 1, INVALID_REQUEST),
+        ):
             self.assertEqual(error(self.client, cluster, node), expected, (cluster, node))
         controller = RawClient(self.cluster.controller_port(1))
         self.addCleanup(controller.close)
@@ -62,15 +74,25 @@ class SingleNode(unittest.TestCase):
             self.client.call("FindCoordinator", 3, Key=self.name, KeyType=1)
             response = self.client.call("InitProducerId", 5, TransactionalId=self.name, TransactionTimeoutMs=60000)
             return response if response["ErrorCode"] == NONE else None
+
         response = until(attempt, "the producer has an ID")
-        self.producer = {"TransactionalId": self.name, "ProducerId": response["ProducerId"],
-                         "ProducerEpoch": response["ProducerEpoch"]}
+        self.producer = {
+            "TransactionalId": self.name,
+            "ProducerId": response["ProducerId"],
+            "ProducerEpoch": response["ProducerEpoch"],
+        }
 
     def commit(self, version, topic_id, **member):
         """Commits offset 7 in the transaction and returns the error code."""
         identity = {"TopicId": topic_id} if version >= 6 else {"Name": self.name}
-        topic, = self.client.call("TxnOffsetCommit", version, GroupId=self.name, **self.producer, **member, Topics=[
-            {**identity, "Partitions": [{"PartitionIndex": 0, "CommittedOffset": 7}]}])["Topics"]
+        (topic,) = self.client.call(
+            "TxnOffsetCommit",
+            version,
+            GroupId=self.name,
+            **self.producer,
+            **member,
+            Topics=[{**identity, "Partitions": [{"PartitionIndex": 0, "CommittedOffset": 7}]}],
+        )["Topics"]
         self.assertLessEqual(identity.items(), topic.items())
         return topic["Partitions"][0]["ErrorCode"]
 
@@ -89,6 +111,7 @@ class SingleNode(unittest.TestCase):
         def committed():
             topics = self.client.call("OffsetFetch", 7, GroupId=self.name, Topics=None)["Topics"]
             return [(topic["Name"], topic["Partitions"][0]["CommittedOffset"]) for topic in topics]
+
         until(lambda: committed() == [(self.name, 7)], "the offset is visible")
 
     def test_txn_offset_commit_v6_returns_the_errors_that_v5_maps_to_illegal_generation(self):
@@ -97,26 +120,50 @@ class SingleNode(unittest.TestCase):
         member = {"MemberId": "one", "GenerationIdOrMemberEpoch": 99}
         self.assertEqual([self.commit(v, topic_id, **member) for v in (5, 6)], [ILLEGAL_GENERATION, GROUP_NOT_FOUND])
         joined = self.client.call(
-            "ConsumerGroupHeartbeat", 1, GroupId=self.name, MemberId="one", MemberEpoch=0, RebalanceTimeoutMs=60000,
-            SubscribedTopicNames=[self.name], TopicPartitions=[])
+            "ConsumerGroupHeartbeat",
+            1,
+            GroupId=self.name,
+            MemberId="one",
+            MemberEpoch=0,
+            RebalanceTimeoutMs=60000,
+            SubscribedTopicNames=[self.name],
+            TopicPartitions=[],
+        )
         self.assertEqual(joined["ErrorCode"], NONE)
         self.assertEqual([self.commit(v, topic_id, **member) for v in (5, 6)], [ILLEGAL_GENERATION, STALE_MEMBER_EPOCH])
 
     def join_streams(self, version, **fields):
         return self.client.call(
-            "StreamsGroupHeartbeat", version, GroupId=self.name, MemberId="one", MemberEpoch=0, ProcessId="process",
-            RebalanceTimeoutMs=60000, ActiveTasks=[], StandbyTasks=[], WarmupTasks=[], **fields,
-            Topology={"Epoch": 0, "Subtopologies": [{"SubtopologyId": "0", "SourceTopics": [self.name]}]})
+            "StreamsGroupHeartbeat",
+            version,
+            GroupId=self.name,
+            MemberId="one",
+            MemberEpoch=0,
+            ProcessId="process",
+            RebalanceTimeoutMs=60000,
+            ActiveTasks=[],
+            StandbyTasks=[],
+            WarmupTasks=[],
+            **fields,
+            Topology={"Epoch": 0, "Subtopologies": [{"SubtopologyId": "0", "SourceTopics": [self.name]}]},
+        )
 
     def test_streams_heartbeat_v1_reports_missing_tags_and_a_64_bit_recovery_lag(self):
         self.client.create_topic(self.name)
-        self.tool("configs", "--alter", "--group", self.name, "--add-config",
-                  f"streams.rack.aware.assignment.tags=zone,streams.acceptable.recovery.lag={1 << 40}")
+        self.tool(
+            "configs",
+            "--alter",
+            "--group",
+            self.name,
+            "--add-config",
+            f"streams.rack.aware.assignment.tags=zone,streams.acceptable.recovery.lag={1 << 40}",
+        )
         until(lambda: self.join_streams(1)["AcceptableRecoveryLag"] == 1 << 40, "the settings apply")
 
         def has_status(version, tags):
             statuses = self.join_streams(version, ClientTags=tags)["Status"]
             return MISSING_CLIENT_TAGS in [status["StatusCode"] for status in statuses]
+
         self.assertTrue(has_status(1, []))
         self.assertFalse(has_status(0, []))
         self.assertFalse(has_status(1, [{"Key": "zone", "Value": "a"}]))
@@ -128,23 +175,36 @@ class SingleNode(unittest.TestCase):
         end = {**known, "Offset": 9}
         self.assertEqual(self.join_streams(1, TaskOffsets=[known, unknown], TaskEndOffsets=[end])["ErrorCode"], NONE)
         for includes, status in ((False, 0), (True, DESCRIPTION_NOT_STORED)):
-            group, = self.client.call(
-                "StreamsGroupDescribe", 1, GroupIds=[self.name], IncludeTopologyDescription=includes)["Groups"]
+            (group,) = self.client.call(
+                "StreamsGroupDescribe", 1, GroupIds=[self.name], IncludeTopologyDescription=includes
+            )["Groups"]
             self.assertEqual((group["AssignorName"], group["TopologyDescriptionStatus"]), ("sticky", status))
-        member, = group["Members"]
+        (member,) = group["Members"]
         self.assertEqual((member["TaskOffsets"], member["TaskEndOffsets"]), ([known], [end]))
 
     def test_new_cluster_stays_at_a_metadata_version_that_kafka_4_3_supports(self):
         self.assertRegex(
-            self.tool("features", "describe").stdout, r"MaxVersion: 4.4-IV2 +FinalizedVersionLevel: 4.3-IV0")
+            self.tool("features", "describe").stdout, r"MaxVersion: 4.4-IV2 +FinalizedVersionLevel: 4.3-IV0"
+        )
         self.assertEqual(
             self.tool("cluster", "unregister-controller", "--id", "2").stdout,
-            "The target cluster does not support the controller unregistration API.\n")
+            "The target cluster does not support the controller unregistration API.\n",
+        )
 
     def test_topic_cannot_enable_tiered_storage(self):
-        result, = self.client.call("CreateTopics", 7, TimeoutMs=30000, Topics=[{
-            "Name": self.name, "NumPartitions": 1, "ReplicationFactor": 1,
-            "Configs": [{"Name": "remote.storage.enable", "Value": "TRUE"}]}])["Topics"]
+        (result,) = self.client.call(
+            "CreateTopics",
+            7,
+            TimeoutMs=30000,
+            Topics=[
+                {
+                    "Name": self.name,
+                    "NumPartitions": 1,
+                    "ReplicationFactor": 1,
+                    "Configs": [{"Name": "remote.storage.enable", "Value": "TRUE"}],
+                }
+            ],
+        )["Topics"]
         self.assertEqual(result["ErrorCode"], INVALID_CONFIG)
 
 
@@ -156,10 +216,23 @@ class ControllerUnregistration(unittest.TestCase):
         voters = ",".join(f"{n}@127.0.0.1:{cluster.controller_port(n)}:{identities[n]}" for n in cluster.nodes)
         for node in cluster.nodes.values():
             del node.properties["controller.quorum.voters"]
-            node.write_config(controller_quorum_bootstrap_servers=",".join(
-                f"127.0.0.1:{cluster.controller_port(n)}" for n in cluster.nodes))
-            run("storage", "format", "-t", cluster.cluster_id, "-c", node.config, "--release-version", "4.4",
-                "--initial-controllers", voters)
+            node.write_config(
+                controller_quorum_bootstrap_servers=",".join(
+                    f"127.0.0.1:{cluster.controller_port(n)}" for n in cluster.nodes
+                )
+            )
+            run(
+                "storage",
+                "format",
+                "-t",
+                cluster.cluster_id,
+                "-c",
+                node.config,
+                "--release-version",
+                "4.4",
+                "--initial-controllers",
+                voters,
+            )
             node.start()
         for node in cluster.nodes.values():
             node.wait_ready(60)
@@ -184,8 +257,10 @@ class ControllerUnregistration(unittest.TestCase):
         until(lambda: registered() == {1, 2, 3}, "all controllers are registered")
         self.assertIn("active controller", failure(active))
         self.assertIn("not currently registered", failure(9))
-        self.assertEqual(tool("cluster", "unregister-controller", "--id", str(other)).stdout,
-                         f"Controller {other} is no longer registered.\n")
+        self.assertEqual(
+            tool("cluster", "unregister-controller", "--id", str(other)).stdout,
+            f"Controller {other} is no longer registered.\n",
+        )
         until(lambda: other in registered(), "the running controller has registered again")
         self.assertEqual(cluster.nodes[other].terminate(), 0)
         removal = ["remove-controller", "-i", str(other), "-d", identities[other], "--unregister"]

@@ -26,10 +26,16 @@ class KerberosCluster(Cluster):
     """A cluster whose listeners all require GSSAPI. Node 1 reads a JAAS file, and the others `sasl.jaas.config`."""
 
     def __init__(self, nodes, **properties):
-        super().__init__(nodes, **{
-            "listener.security.protocol.map": "SASL:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
-            "inter.broker.listener.name": "SASL", "sasl.kerberos.service.name": "kafka",
-            "sasl.kerberos.principal.to.local.rules": RULES, **properties})
+        super().__init__(
+            nodes,
+            **{
+                "listener.security.protocol.map": "SASL:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+                "inter.broker.listener.name": "SASL",
+                "sasl.kerberos.service.name": "kafka",
+                "sasl.kerberos.principal.to.local.rules": RULES,
+                **properties,
+            },
+        )
         self.kdc = kdc.KDC(os.path.join(self.directory, "kdc"), self.port_base + 300)
         self.kdc.add(BROKER)
         self.options = f"-Djava.security.krb5.conf={self.kdc.config}"
@@ -42,8 +48,12 @@ class KerberosCluster(Cluster):
             if number == 1:
                 options += f" -Djava.security.auth.login.config={jaas_file}"
             else:
-                node.write_config(**{f"listener.name.{name}.gssapi.sasl.jaas.config": self.kdc.jaas(BROKER)
-                                     for name in ("sasl", "controller")})
+                node.write_config(
+                    **{
+                        f"listener.name.{name}.gssapi.sasl.jaas.config": self.kdc.jaas(BROKER)
+                        for name in ("sasl", "controller")
+                    }
+                )
             node.prefix = ["env", f"KAFKA_OPTS={options}", f"KRB5RCACHEDIR={node.directory}"]
 
     def host(self, number):
@@ -51,8 +61,12 @@ class KerberosCluster(Cluster):
 
     def format(self):
         for node in self.nodes.values():
-            subprocess.run([*node.prefix, BINARY, "storage", "format", "-t", self.cluster_id, "-c", node.config],
-                           check=True, capture_output=True, timeout=60)
+            subprocess.run(
+                [*node.prefix, BINARY, "storage", "format", "-t", self.cluster_id, "-c", node.config],
+                check=True,
+                capture_output=True,
+                timeout=60,
+            )
 
     def stop(self):
         self.kdc.stop()
@@ -63,12 +77,22 @@ class KerberosCluster(Cluster):
         path = self.kdc.path(f"{abs(hash(jaas))}.properties")
         with open(path, "w") as file:
             file.write("\n".join(settings))
-        return ["env", f"KAFKA_OPTS={self.options}", BINARY, tool, "--bootstrap-server", self.bootstrap,
-                "--command-config", path, *arguments]
+        return [
+            "env",
+            f"KAFKA_OPTS={self.options}",
+            BINARY,
+            tool,
+            "--bootstrap-server",
+            self.bootstrap,
+            "--command-config",
+            path,
+            *arguments,
+        ]
 
     def tool(self, jaas, tool, *arguments, input=None):
         return subprocess.run(
-            self.command(jaas, tool, *arguments), capture_output=True, text=True, timeout=120, input=input)
+            self.command(jaas, tool, *arguments), capture_output=True, text=True, timeout=120, input=input
+        )
 
 
 @unittest.skipIf(kdc.missing_prerequisite(), kdc.missing_prerequisite())
@@ -78,8 +102,11 @@ class Kerberos(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = KerberosCluster(
-            2, connections_max_reauth_ms=3000, super_users="User:kafka;User:ann;User:ORDERS;User:brief;User:cached",
-            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+            2,
+            connections_max_reauth_ms=3000,
+            super_users="User:kafka;User:ann;User:ORDERS;User:brief;User:cached",
+            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
         cls.addClassCleanup(cls.cluster.stop)
         cls.kdc = cls.cluster.kdc
         for principal in "ann", "bob", "app/orders", "app/admin":
@@ -87,8 +114,16 @@ class Kerberos(unittest.TestCase):
         cls.kdc.start()
         cls.cluster.start(120)
         created = cls.cluster.tool(
-            cls.kdc.jaas("ann"), "topics", "--create", "--topic", "open", "--partitions", "1",
-            "--config", "min.insync.replicas=2")
+            cls.kdc.jaas("ann"),
+            "topics",
+            "--create",
+            "--topic",
+            "open",
+            "--partitions",
+            "1",
+            "--config",
+            "min.insync.replicas=2",
+        )
         assert created.returncode == 0, created.stderr
 
     def metric(self, name):
@@ -103,8 +138,11 @@ class Kerberos(unittest.TestCase):
     def produce_until(self, jaas, condition):
         """Keeps one console producer running until `condition` holds, and checks that it delivers all records."""
         producer = subprocess.Popen(
-            self.cluster.command(jaas, "console-producer", "--topic", "open"), stdin=subprocess.PIPE,
-            stderr=subprocess.PIPE, text=True)
+            self.cluster.command(jaas, "console-producer", "--topic", "open"),
+            stdin=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+        )
         self.addCleanup(producer.kill)
         deadline = time.monotonic() + 120
         while not condition() and producer.poll() is None:
@@ -121,17 +159,37 @@ class Kerberos(unittest.TestCase):
         command[1:1] = ["-Dseconds=7", self.cluster.options]
         before = self.metric("failed_reauthentication"), self.metric("expired_connections_killed")
         done = subprocess.run(
-            [*command, self.cluster.bootstrap, "open", "security.protocol=SASL_PLAINTEXT",
-             "sasl.kerberos.service.name=kafka", f"sasl.jaas.config={self.kdc.jaas('ann')}"],
-            capture_output=True, text=True, timeout=180)
+            [
+                *command,
+                self.cluster.bootstrap,
+                "open",
+                "security.protocol=SASL_PLAINTEXT",
+                "sasl.kerberos.service.name=kafka",
+                f"sasl.jaas.config={self.kdc.jaas('ann')}",
+            ],
+            capture_output=True,
+            text=True,
+            timeout=180,
+        )
         self.assertEqual(done.stdout.strip(), "done", done.stderr[-3000:])
         self.assertEqual((self.metric("failed_reauthentication"), self.metric("expired_connections_killed")), before)
 
     def test_librdkafka_authenticates_with_a_ticket_cache(self):
         self.kdc.run("kinit", "-k", "-t", self.kdc.keytab("ann"), "ann")
         listed = self.kdc.run(
-            "kcat", "-b", self.cluster.bootstrap, "-L", "-m", "50", "-X", "security.protocol=SASL_PLAINTEXT",
-            "-X", "sasl.kerberos.service.name=kafka", "-X", "sasl.kerberos.kinit.cmd=true")
+            "kcat",
+            "-b",
+            self.cluster.bootstrap,
+            "-L",
+            "-m",
+            "50",
+            "-X",
+            "security.protocol=SASL_PLAINTEXT",
+            "-X",
+            "sasl.kerberos.service.name=kafka",
+            "-X",
+            "sasl.kerberos.kinit.cmd=true",
+        )
         self.assertIn('topic "open"', listed.stdout)
 
     def test_principal_to_local_rules_determine_the_user_for_acls(self):
@@ -184,12 +242,20 @@ class Kerberos(unittest.TestCase):
     def test_node_does_not_start_if_its_keytab_lacks_its_principal(self):
         with Cluster(1, port_base=self.cluster.port_base + 20) as other:
             node = other.nodes[1]
-            node.write_config(**{
-                "listeners": node.properties["listeners"] + f",SASL_PLAINTEXT://127.0.0.1:{other.port(2)}",
-                "sasl.jaas.config": self.kdc.jaas(BROKER, keytab_of="bob")})
+            node.write_config(
+                **{
+                    "listeners": node.properties["listeners"] + f",SASL_PLAINTEXT://127.0.0.1:{other.port(2)}",
+                    "sasl.jaas.config": self.kdc.jaas(BROKER, keytab_of="bob"),
+                }
+            )
             other.format()
-            done = subprocess.run([BINARY, "server-start", node.config], capture_output=True, text=True, timeout=60,
-                                  env=self.kdc.environment)
+            done = subprocess.run(
+                [BINARY, "server-start", node.config],
+                capture_output=True,
+                text=True,
+                timeout=60,
+                env=self.kdc.environment,
+            )
             self.assertEqual(done.returncode, 1)
             self.assertIn("Check keyTab and principal", done.stderr)
 
@@ -197,9 +263,13 @@ class Kerberos(unittest.TestCase):
 @unittest.skipIf(kdc.missing_prerequisite(), kdc.missing_prerequisite())
 class WebConsole(unittest.TestCase):
     def test_the_console_explains_how_to_enable_delegation_tokens_and_then_logs_their_owner_in(self):
-        cluster = self.enterContext(KerberosCluster(
-            1, super_users="User:kafka;User:ann",
-            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer"))
+        cluster = self.enterContext(
+            KerberosCluster(
+                1,
+                super_users="User:kafka;User:ann",
+                authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            )
+        )
         cluster.kdc.add("ann")
         cluster.kdc.start()
         node, console = cluster.start(120).nodes[1], ConsoleClient(cluster.http_port(1))
@@ -207,8 +277,12 @@ class WebConsole(unittest.TestCase):
         self.assertEqual(code(console.try_get("topics")), "unavailable")
 
         node.kill()
-        node.write_config(**{"listener.name.sasl.sasl.enabled.mechanisms": "GSSAPI,SCRAM-SHA-512",
-                             "delegation.token.secret.key": "secret"})
+        node.write_config(
+            **{
+                "listener.name.sasl.sasl.enabled.mechanisms": "GSSAPI,SCRAM-SHA-512",
+                "delegation.token.secret.key": "secret",
+            }
+        )
         node.start()
         node.wait_ready(120)
         self.assertEqual(console.session()["mechanisms"], ["DELEGATION_TOKEN", "SCRAM-SHA-512"])

@@ -18,6 +18,7 @@ MIB = 1 << 20
 
 def bomb(size):
     """Returns a gzip batch with one record whose value is `size` zero bytes."""
+
     def varint(number):
         number <<= 1
         out = b""
@@ -51,8 +52,11 @@ class LogRetention(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(
-            3, log_retention_check_interval_ms=200, log_cleaner_backoff_ms=100,
-            log_flush_offset_checkpoint_interval_ms=500)
+            3,
+            log_retention_check_interval_ms=200,
+            log_cleaner_backoff_ms=100,
+            log_flush_offset_checkpoint_interval_ms=500,
+        )
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
 
@@ -64,14 +68,18 @@ class LogRetention(unittest.TestCase):
     def write(self, topic, values, keys=None, **settings):
         from confluent_kafka import Producer
 
-        producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "acks": "all",
-            "enable.idempotence": True, **settings})
+        producer = Producer(
+            {"bootstrap.servers": self.cluster.bootstrap, "acks": "all", "enable.idempotence": True, **settings}
+        )
         errors = []
         for index, value in enumerate(values):
             producer.produce(
-                topic, value, keys[index] if keys else None, partition=0,
-                on_delivery=lambda error, _: errors.append(error) if error else None)
+                topic,
+                value,
+                keys[index] if keys else None,
+                partition=0,
+                on_delivery=lambda error, _: errors.append(error) if error else None,
+            )
         self.assertEqual(producer.flush(60), 0)
         self.assertEqual(errors, [])
 
@@ -88,9 +96,14 @@ class LogRetention(unittest.TestCase):
         """Returns all records from offset `start`, or the error that the consumer receives."""
         from confluent_kafka import Consumer, KafkaError, TopicPartition
 
-        consumer = Consumer({
-            "bootstrap.servers": self.cluster.bootstrap, "group.id": "unused",
-            "enable.partition.eof": True, "auto.offset.reset": "error"})
+        consumer = Consumer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "group.id": "unused",
+                "enable.partition.eof": True,
+                "auto.offset.reset": "error",
+            }
+        )
         consumer.assign([TopicPartition(topic, 0, start)])
         found = []
         try:
@@ -113,8 +126,7 @@ class LogRetention(unittest.TestCase):
             time.sleep(0.1)
 
     def replica_file(self, number, topic, name):
-        return os.path.join(
-            self.cluster.nodes[number].properties["log.dirs"], f"{topic}-0", name)
+        return os.path.join(self.cluster.nodes[number].properties["log.dirs"], f"{topic}-0", name)
 
     # DeleteRecords
 
@@ -132,8 +144,7 @@ class LogRetention(unittest.TestCase):
 
         self.assertEqual(delete(40).result(20).low_watermark, 40)
         self.assertEqual(self.offsets(topic), (40, 100))
-        self.assertEqual([value for _, _, value in self.read(topic, 40)],
-                         [b"v%d" % n for n in range(40, 100)])
+        self.assertEqual([value for _, _, value in self.read(topic, 40)], [b"v%d" % n for n in range(40, 100)])
         error = self.read(topic, 39)
         self.assertEqual(error.code(), KafkaError._AUTO_OFFSET_RESET)
         # A lower offset has no effect, an offset beyond the log end is rejected, and -1 deletes all records.
@@ -214,8 +225,8 @@ class LogRetention(unittest.TestCase):
 
     def test_compaction_keeps_the_latest_value_per_key_with_every_compression_codec(self):
         topic = self.topic(
-            cleanup_policy="compact", segment_ms=50, min_cleanable_dirty_ratio=0.01,
-            file_delete_delay_ms=100)
+            cleanup_policy="compact", segment_ms=50, min_cleanable_dirty_ratio=0.01, file_delete_delay_ms=100
+        )
         expected = {}
         for turn, codec in enumerate(["none", "gzip", "snappy", "lz4", "zstd"] * 2):
             keys = [b"k%d" % n for n in range(50)] + [b"only-%d" % turn]
@@ -237,7 +248,7 @@ class LogRetention(unittest.TestCase):
 
         self.wait_for(is_compacted, 60)
         # Every replica compacts its log, not only the leader.
-        for number, node in self.cluster.nodes.items():
+        for node in self.cluster.nodes.values():
             self.wait_for(lambda: f"logCompacted partition={topic}-0" in node.tail(10_000))
         # After the leader is killed, the new leader has the latest value of every key.
         leader = self.cluster.leader(topic, 0)
@@ -249,8 +260,12 @@ class LogRetention(unittest.TestCase):
 
     def test_tombstones_are_removed_after_delete_retention_ms(self):
         topic = self.topic(
-            cleanup_policy="compact", segment_ms=50, min_cleanable_dirty_ratio=0.01,
-            delete_retention_ms=200, file_delete_delay_ms=100)
+            cleanup_policy="compact",
+            segment_ms=50,
+            min_cleanable_dirty_ratio=0.01,
+            delete_retention_ms=200,
+            file_delete_delay_ms=100,
+        )
         self.write(topic, [b"1", b"1"], [b"gone", b"kept"])
         self.write(topic, [None], [b"gone"])
         turn = 0
@@ -268,8 +283,12 @@ class LogRetention(unittest.TestCase):
 
     def test_retention_applies_when_cleanup_policy_is_compact_and_delete(self):
         topic = self.topic(
-            cleanup_policy="compact,delete", segment_ms=50, min_cleanable_dirty_ratio=0.01,
-            retention_ms=3000, file_delete_delay_ms=100)
+            cleanup_policy="compact,delete",
+            segment_ms=50,
+            min_cleanable_dirty_ratio=0.01,
+            retention_ms=3000,
+            file_delete_delay_ms=100,
+        )
         self.write(topic, [b"1", b"2"], [b"old", b"old"])
         self.wait_for(lambda: self.offsets(topic)[0] >= 2)
         self.write(topic, [b"3"], [b"new"])
@@ -300,10 +319,8 @@ class LogRetention(unittest.TestCase):
             sizes = []
             for level in (low, high):
                 topic = f"{codec}-at-{level}"
-                self.cluster.create_topic(
-                    topic, 1, 3, compression_type=codec, **{f"compression_{codec}_level": level})
-                self.write(topic, values, **{
-                    "compression.type": "none", "linger.ms": 500, "batch.num.messages": 1000})
+                self.cluster.create_topic(topic, 1, 3, compression_type=codec, **{f"compression_{codec}_level": level})
+                self.write(topic, values, **{"compression.type": "none", "linger.ms": 500, "batch.num.messages": 1000})
                 self.assertEqual([value for _, _, value in self.read(topic)], values)
                 log = self.replica_file(1, topic, "0" * 20 + ".log")
                 self.wait_for(lambda: os.path.exists(log) and os.path.getsize(log) > 1000)
@@ -312,8 +329,7 @@ class LogRetention(unittest.TestCase):
 
     def test_decompression_bombs_are_rejected_with_bounded_memory(self):
         """A small batch that decompresses to 900 MiB is rejected, and the broker's memory use stays bounded."""
-        topics = {
-            "bomb": self.topic(), "bomb-repacked": "bomb-repacked", "bomb-compacted": "bomb-compacted"}
+        topics = {"bomb": self.topic(), "bomb-repacked": "bomb-repacked", "bomb-compacted": "bomb-compacted"}
         self.cluster.create_topic("bomb-repacked", 1, 3, compression_type="zstd")
         self.cluster.create_topic("bomb-compacted", 1, 3, cleanup_policy="compact")
         batch = bomb(900 << 20)
@@ -329,8 +345,18 @@ class LogRetention(unittest.TestCase):
             self.write(topic, [b"alive"], [b"key"])
 
     def alter(self, topic, config):
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type",
-            "topics", "--entity-name", topic, "--add-config", config)
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--entity-type",
+            "topics",
+            "--entity-name",
+            topic,
+            "--add-config",
+            config,
+        )
 
 
 if __name__ == "__main__":

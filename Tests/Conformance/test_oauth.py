@@ -68,8 +68,10 @@ class IdentityProvider(http.server.ThreadingHTTPServer):
 
     def jaas(self, client, secret=None, trusted=True):
         trust = f' ssl.truststore.type="PEM" ssl.truststore.location="{self.certificates.authority}"'
-        return (f'{PACKAGE}.oauthbearer.OAuthBearerLoginModule required clientId="{client}" scope="a b" '
-                f'clientSecret="{secret or client + "-secret"}"{trust if trusted else ""};')
+        return (
+            f'{PACKAGE}.oauthbearer.OAuthBearerLoginModule required clientId="{client}" scope="a b" '
+            f'clientSecret="{secret or client + "-secret"}"{trust if trusted else ""};'
+        )
 
 
 class OAuthEndpoints(unittest.TestCase):
@@ -77,30 +79,44 @@ class OAuthEndpoints(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(2, **{
-            "listener.security.protocol.map": "SASL:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
-            "inter.broker.listener.name": "SASL", "sasl.enabled.mechanisms": "OAUTHBEARER",
-            "sasl.mechanism.inter.broker.protocol": "OAUTHBEARER", "sasl.mechanism.controller.protocol": "OAUTHBEARER",
-            "sasl.oauthbearer.expected.issuer": "https://id.example", "sasl.oauthbearer.expected.audience": "kafka"})
+        cls.cluster = Cluster(
+            2,
+            **{
+                "listener.security.protocol.map": "SASL:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+                "inter.broker.listener.name": "SASL",
+                "sasl.enabled.mechanisms": "OAUTHBEARER",
+                "sasl.mechanism.inter.broker.protocol": "OAUTHBEARER",
+                "sasl.mechanism.controller.protocol": "OAUTHBEARER",
+                "sasl.oauthbearer.expected.issuer": "https://id.example",
+                "sasl.oauthbearer.expected.audience": "kafka",
+            },
+        )
         cls.addClassCleanup(cls.cluster.stop)
         cls.provider = provider = IdentityProvider(cls.cluster.directory)
         cls.addClassCleanup(provider.shutdown)
         cls.options = f"{ALLOWED}{provider.keys_url},{provider.token_url}"
         for number, node in cls.cluster.nodes.items():
             node.prefix = ["env", f"KAFKA_OPTS={cls.options}"]
-            node.write_config(**{
-                "listeners": node.properties["listeners"].replace("PLAINTEXT://", "SASL://"),
-                "sasl.jaas.config": provider.jaas(f"node-{number}"),
-                "sasl.oauthbearer.jwks.endpoint.url": provider.keys_url,
-                "sasl.oauthbearer.token.endpoint.url": provider.token_url})
+            node.write_config(
+                **{
+                    "listeners": node.properties["listeners"].replace("PLAINTEXT://", "SASL://"),
+                    "sasl.jaas.config": provider.jaas(f"node-{number}"),
+                    "sasl.oauthbearer.jwks.endpoint.url": provider.keys_url,
+                    "sasl.oauthbearer.token.endpoint.url": provider.token_url,
+                }
+            )
         cls.cluster.start(120)
         created = cls.topics(provider.jaas("ann"), "--create", "--topic", "open", "--config", "min.insync.replicas=2")
         assert created.returncode == 0, created.stderr
 
     @classmethod
     def settings(cls, jaas):
-        return ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=OAUTHBEARER", f"sasl.jaas.config={jaas}",
-                f"sasl.oauthbearer.token.endpoint.url={cls.provider.token_url}"]
+        return [
+            "security.protocol=SASL_PLAINTEXT",
+            "sasl.mechanism=OAUTHBEARER",
+            f"sasl.jaas.config={jaas}",
+            f"sasl.oauthbearer.token.endpoint.url={cls.provider.token_url}",
+        ]
 
     @classmethod
     def topics(cls, jaas, *arguments, options=None):
@@ -109,7 +125,11 @@ class OAuthEndpoints(unittest.TestCase):
             file.write("\n".join(cls.settings(jaas)))
         return subprocess.run(
             [BINARY, "topics", "--bootstrap-server", cls.cluster.bootstrap, "--command-config", path, *arguments],
-            capture_output=True, text=True, timeout=120, env={**os.environ, "KAFKA_OPTS": options or cls.options})
+            capture_output=True,
+            text=True,
+            timeout=120,
+            env={**os.environ, "KAFKA_OPTS": options or cls.options},
+        )
 
     def authenticate(self, token):
         return sasl_exchange(self.cluster.port(1), "OAUTHBEARER", f"n,,\1auth=Bearer {token}\1\1".encode())
@@ -123,10 +143,14 @@ class OAuthEndpoints(unittest.TestCase):
     def test_librdkafka_authenticates_with_a_key_from_the_jwks_endpoint(self):
         from confluent_kafka import Producer
 
-        producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "security.protocol": "SASL_PLAINTEXT",
-            "sasl.mechanism": "OAUTHBEARER",
-            "oauth_cb": lambda _: (self.provider.issuer.token("carl"), time.time() + 60)})
+        producer = Producer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "security.protocol": "SASL_PLAINTEXT",
+                "sasl.mechanism": "OAUTHBEARER",
+                "oauth_cb": lambda _: (self.provider.issuer.token("carl"), time.time() + 60),
+            }
+        )
         errors = []
         producer.produce("open", b"value", on_delivery=lambda error, _: errors.append(error))
         producer.flush(60)
@@ -160,9 +184,14 @@ class OAuthEndpoints(unittest.TestCase):
     def test_node_does_not_start_with_a_jwks_url_that_is_not_allowed(self):
         with Cluster(1, port_base=self.cluster.port_base + 20) as other:
             node = other.nodes[1]
-            node.write_config(**{
-                "listeners": node.properties["listeners"] + f",SASL_PLAINTEXT://127.0.0.1:{other.port(2)}",
-                **{key: value for key, value in self.cluster.nodes[1].properties.items() if key.startswith("sasl.")}})
+            node.write_config(
+                **{
+                    "listeners": node.properties["listeners"] + f",SASL_PLAINTEXT://127.0.0.1:{other.port(2)}",
+                    **{
+                        key: value for key, value in self.cluster.nodes[1].properties.items() if key.startswith("sasl.")
+                    },
+                }
+            )
             other.format()
             done = subprocess.run([BINARY, "server-start", node.config], capture_output=True, text=True, timeout=60)
             self.assertEqual(done.returncode, 1)

@@ -54,8 +54,7 @@ class Protocol(unittest.TestCase):
     def is_led(self, topic, partitions, connection):
         """Returns True if the connected node knows a leader for every partition."""
         described = self.described(topic, connection)
-        return (len(described.partitions) == partitions
-                and all(part.leader_id >= 0 for part in described.partitions))
+        return len(described.partitions) == partitions and all(part.leader_id >= 0 for part in described.partitions)
 
     def write(self, topic, count, size=10, partition=0, timestamp=None):
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "linger.ms": 0})
@@ -69,7 +68,8 @@ class Protocol(unittest.TestCase):
         """Returns the topic's entry in a Metadata response."""
         request = metadata.MetadataRequest(
             topics=[metadata.MetadataRequest.MetadataRequestTopic(name=topic, topic_id=NO_TOPIC)],
-            allow_auto_topic_creation=False)
+            allow_auto_topic_creation=False,
+        )
         reply = self.call(connection or self.connect(1), request, metadata.MetadataResponse, 12)
         return reply.topics[0]
 
@@ -78,10 +78,16 @@ class Protocol(unittest.TestCase):
 
         Retries, because the queried node may receive a new topic's metadata later than the node that created it.
         """
+
         def led():
             return next(
-                (part for part in self.described(topic).partitions
-                 if part.partition_index == partition and part.leader_id >= 0), None)
+                (
+                    part
+                    for part in self.described(topic).partitions
+                    if part.partition_index == partition and part.leader_id >= 0
+                ),
+                None,
+            )
 
         found = self.eventually(led)
         return found.leader_id, found.leader_epoch
@@ -111,9 +117,17 @@ class Protocol(unittest.TestCase):
         builder.close()
         data = producing.ProduceRequest.TopicProduceData
         request = producing.ProduceRequest(
-            transactional_id=None, acks=acks, timeout_ms=5000, topic_data=[data(
-                name=topic, topic_id=NO_TOPIC, partition_data=[data.PartitionProduceData(
-                    index=0, records=bytes(builder.buffer()))])])
+            transactional_id=None,
+            acks=acks,
+            timeout_ms=5000,
+            topic_data=[
+                data(
+                    name=topic,
+                    topic_id=NO_TOPIC,
+                    partition_data=[data.PartitionProduceData(index=0, records=bytes(builder.buffer()))],
+                )
+            ],
+        )
         if acks == 0:
             request.API_VERSION = version
             request.with_header(9, "wire")
@@ -131,8 +145,7 @@ class Protocol(unittest.TestCase):
             self.assertEqual(self.produce(connection, topic, acks)[1].error_code, NONE)
         self.down(next(n for n in self.cluster.nodes if n != leader))
         self.eventually(lambda: len(self.described(topic, connection).partitions[0].isr_nodes) == 2)
-        self.assertEqual(
-            self.produce(connection, topic, -1)[1].error_code, NOT_ENOUGH_REPLICAS)
+        self.assertEqual(self.produce(connection, topic, -1)[1].error_code, NOT_ENOUGH_REPLICAS)
         self.assertEqual(self.produce(connection, topic, 1)[1].error_code, NONE)
         # An acks=0 request has no response, so the next response belongs to the next request.
         self.produce(connection, topic, 0)
@@ -144,11 +157,11 @@ class Protocol(unittest.TestCase):
         follower = next(n for n in self.cluster.nodes if n != leader)
         reply, part = self.produce(self.connect(follower), topic, -1, version=10)
         self.assertEqual(part.error_code, NOT_LEADER)
-        self.assertEqual(
-            (part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
+        self.assertEqual((part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
         self.assertEqual(
             [(node.node_id, node.host, node.port) for node in reply.node_endpoints],
-            [(leader, "127.0.0.1", self.cluster.port(leader))])
+            [(leader, "127.0.0.1", self.cluster.port(leader))],
+        )
 
     def test_duplicate_batch_returns_the_original_offset_and_log_append_time(self):
         topic = self.topic(message_timestamp_type="LogAppendTime")
@@ -172,9 +185,10 @@ class Protocol(unittest.TestCase):
         connection = connections[leader]
         # The second batch arrives after the topic exists. The broker repeats the retriable error for up to four
         # batches, and returns OUT_OF_ORDER_SEQUENCE_NUMBER for the fifth.
-        self.assertEqual(self.eventually(
-            lambda: (code := sent(connection, 7_001, 1)) not in (UNKNOWN_TOPIC, NOT_LEADER) and code),
-            OUT_OF_ORDER_SEQUENCE)
+        self.assertEqual(
+            self.eventually(lambda: (code := sent(connection, 7_001, 1)) not in (UNKNOWN_TOPIC, NOT_LEADER) and code),
+            OUT_OF_ORDER_SEQUENCE,
+        )
         self.assertEqual([sent(connection, 7_001, n) for n in (0, 1, 0, 2)], [NONE] * 4)
         # On another connection, an unknown producer may start at any sequence, because retention may have deleted its
         # earlier records.
@@ -195,8 +209,18 @@ class Protocol(unittest.TestCase):
         self.down(next(n for n in self.cluster.nodes if n != leader))
         self.eventually(lambda: len(self.described(topic, connection).partitions[0].isr_nodes) == 2)
         self.assertEqual(sent(1), NOT_ENOUGH_REPLICAS)
-        run("configs", "--bootstrap-server", f"127.0.0.1:{self.cluster.port(leader)}", "--alter",
-            "--entity-type", "topics", "--entity-name", topic, "--add-config", "min.insync.replicas=2")
+        run(
+            "configs",
+            "--bootstrap-server",
+            f"127.0.0.1:{self.cluster.port(leader)}",
+            "--alter",
+            "--entity-type",
+            "topics",
+            "--entity-name",
+            topic,
+            "--add-config",
+            "min.insync.replicas=2",
+        )
         # A batch without a sequence number succeeds as soon as the leader has applied the new setting.
         self.eventually(lambda: self.produce(connection, topic, -1)[1].error_code == NONE)
         self.assertEqual([sent(n) for n in (2, 3, 1, 2, 3)], [NOT_ENOUGH_REPLICAS] * 2 + [NONE] * 3)
@@ -212,26 +236,53 @@ class Protocol(unittest.TestCase):
         """Builds a Fetch request. `partitions` maps each partition to the fields that override the defaults."""
         parts = consumer.FetchRequest.FetchTopic.FetchPartition
         requested = [
-            parts(**{
-                "partition": number, "current_leader_epoch": -1, "fetch_offset": 0,
-                "last_fetched_epoch": -1, "log_start_offset": -1,
-                "partition_max_bytes": 1 << 20, **fields})
-            for number, fields in partitions.items()]
-        topics = [consumer.FetchRequest.FetchTopic(
-            topic=topic, topic_id=self.ids.get(topic, NO_TOPIC), partitions=requested)] if requested else []
-        forgotten = [consumer.FetchRequest.ForgottenTopic(
-            topic=topic, topic_id=NO_TOPIC, partitions=list(forget))] if forget else []
-        return consumer.FetchRequest(**{
-            "max_wait_ms": 0, "min_bytes": 0, "max_bytes": 1 << 20, "isolation_level": 0,
-            "session_id": session[0], "session_epoch": session[1], "topics": topics,
-            "forgotten_topics_data": forgotten, "rack_id": "", **more})
+            parts(
+                **{
+                    "partition": number,
+                    "current_leader_epoch": -1,
+                    "fetch_offset": 0,
+                    "last_fetched_epoch": -1,
+                    "log_start_offset": -1,
+                    "partition_max_bytes": 1 << 20,
+                    **fields,
+                }
+            )
+            for number, fields in partitions.items()
+        ]
+        topics = (
+            [
+                consumer.FetchRequest.FetchTopic(
+                    topic=topic, topic_id=self.ids.get(topic, NO_TOPIC), partitions=requested
+                )
+            ]
+            if requested
+            else []
+        )
+        forgotten = (
+            [consumer.FetchRequest.ForgottenTopic(topic=topic, topic_id=NO_TOPIC, partitions=list(forget))]
+            if forget
+            else []
+        )
+        return consumer.FetchRequest(
+            **{
+                "max_wait_ms": 0,
+                "min_bytes": 0,
+                "max_bytes": 1 << 20,
+                "isolation_level": 0,
+                "session_id": session[0],
+                "session_epoch": session[1],
+                "topics": topics,
+                "forgotten_topics_data": forgotten,
+                "rack_id": "",
+                **more,
+            }
+        )
 
     ids = {}
 
     @staticmethod
     def parts(reply):
-        return {
-            part.partition_index: part for topic in reply.responses for part in topic.partitions}
+        return {part.partition_index: part for topic in reply.responses for part in topic.partitions}
 
     def test_fetch_respects_max_bytes_across_all_partitions(self):
         topic = self.topic(3)
@@ -243,8 +294,7 @@ class Protocol(unittest.TestCase):
         led = [number for number in range(3) if leaders[number] == leaders[0]]
         connection = self.connect(leaders[0])
         for limit, most in ((2500, 2500), (4000, 4000), (1, 1200)):
-            reply = self.fetch(
-                connection, topic, {number: {} for number in led}, max_bytes=limit)
+            reply = self.fetch(connection, topic, {number: {} for number in led}, max_bytes=limit)
             sizes = {n: len(part.records or b"") for n, part in self.parts(reply).items()}
             # The first batch is returned in full even if it exceeds the limit (KIP-74).
             self.assertGreater(sum(sizes.values()), 1000, sizes)
@@ -255,20 +305,26 @@ class Protocol(unittest.TestCase):
         self.write(topic, 4, size=1000)
         connection = self.connect(self.leader(topic)[0])
         began = time.monotonic()
-        reply = self.fetch(
-            connection, topic, {0: {}}, max_bytes=2500, min_bytes=1 << 20, max_wait_ms=10_000)
+        reply = self.fetch(connection, topic, {0: {}}, max_bytes=2500, min_bytes=1 << 20, max_wait_ms=10_000)
         self.assertGreater(len(self.parts(reply)[0].records), 2000)
         self.assertLess(time.monotonic() - began, 5)
 
     def test_fetch_session_rotates_its_partition_order_when_max_bytes_is_reached(self):
         name = "turns"
-        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", name,
-            "--replica-assignment", "1:2:3,1:2:3,1:2:3")
+        run(
+            "topics",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--create",
+            "--topic",
+            name,
+            "--replica-assignment",
+            "1:2:3,1:2:3,1:2:3",
+        )
         for number in range(3):
             self.write(name, 1, size=1000, partition=number)
         connection = self.connect(1)
-        reply = self.fetch(
-            connection, name, {number: {} for number in range(3)}, session=(0, 0), max_bytes=1100)
+        reply = self.fetch(connection, name, {number: {} for number in range(3)}, session=(0, 0), max_bytes=1100)
         self.assertNotEqual(reply.session_id, 0)
         sizes = [len(self.parts(reply)[n].records or b"") for n in range(3)]
         self.assertGreater(sizes[0], 1000)
@@ -277,8 +333,7 @@ class Protocol(unittest.TestCase):
         # A partition that returned data moves to the end of the session's order, so that no partition starves.
         served = {0}
         for epoch in (1, 2):
-            reply = self.fetch(
-                connection, name, {}, session=(reply.session_id, epoch), max_bytes=1100)
+            reply = self.fetch(connection, name, {}, session=(reply.session_id, epoch), max_bytes=1100)
             parts = self.parts(reply)
             served |= {n for n, part in parts.items() if len(part.records or b"") > 1000}
         self.assertEqual(served, {0, 1, 2})
@@ -290,8 +345,8 @@ class Protocol(unittest.TestCase):
         self.assertNotEqual(opened.session_id, 0)
         began = time.monotonic()
         emptied = self.fetch(
-            connection, topic, {}, session=(opened.session_id, 1), forget=[0], max_wait_ms=5000,
-            min_bytes=1)
+            connection, topic, {}, session=(opened.session_id, 1), forget=[0], max_wait_ms=5000, min_bytes=1
+        )
         self.assertEqual((emptied.error_code, emptied.session_id), (NONE, 0))
         self.assertLess(time.monotonic() - began, 2)
         again = self.fetch(connection, topic, {0: {}}, session=(opened.session_id, 2))
@@ -314,13 +369,15 @@ class Protocol(unittest.TestCase):
             return RequestSpec(consumer.FetchRequest, consumer.FetchResponse, lambda _: request, None)
 
         versions = RequestSpec(
-            metadata.ApiVersionsRequest, metadata.ApiVersionsResponse,
-            lambda _: metadata.ApiVersionsRequest(), None)
+            metadata.ApiVersionsRequest, metadata.ApiVersionsResponse, lambda _: metadata.ApiVersionsRequest(), None
+        )
         # The session's next fetch does not complete a parked fetch early. Otherwise a client with several fetches in
         # flight would busy-loop.
         for first, second, is_ended in (
-                (fetch(1, 60_000), versions, True), (fetch(2, 300), fetch(3, 0), False),
-                (fetch(4, 60_000), fetch(-1, 60_000), True)):
+            (fetch(1, 60_000), versions, True),
+            (fetch(2, 300), fetch(3, 0), False),
+            (fetch(4, 60_000), fetch(-1, 60_000), True),
+        ):
             began = time.monotonic()
             for spec in (first, second):
                 connection.send(spec, 0 if spec is versions else 12)
@@ -337,8 +394,7 @@ class Protocol(unittest.TestCase):
         connection = self.connect(self.leader(topic)[0])
         part = self.parts(self.fetch(connection, topic, {0: {"fetch_offset": 77}}))[0]
         self.assertEqual(part.error_code, OFFSET_OUT_OF_RANGE)
-        self.assertEqual(
-            (part.high_watermark, part.last_stable_offset, part.log_start_offset), (-1, -1, -1))
+        self.assertEqual((part.high_watermark, part.last_stable_offset, part.log_start_offset), (-1, -1, -1))
 
     def test_requests_with_a_stale_or_future_leader_epoch_are_rejected(self):
         topic = self.topic()
@@ -356,8 +412,10 @@ class Protocol(unittest.TestCase):
         self.assertGreater(found.leader_epoch, epoch)
         connection = self.connect(found.leader_id)
         for requested, error in (
-                (found.leader_epoch, NONE), (epoch, FENCED_EPOCH),
-                (found.leader_epoch + 1, UNKNOWN_EPOCH)):
+            (found.leader_epoch, NONE),
+            (epoch, FENCED_EPOCH),
+            (found.leader_epoch + 1, UNKNOWN_EPOCH),
+        ):
             part = self.parts(self.fetch(connection, topic, {0: {"current_leader_epoch": requested}}))[0]
             self.assertEqual(part.error_code, error)
             listed = self.offsets(connection, topic, -1, current_leader_epoch=requested)
@@ -374,8 +432,9 @@ class Protocol(unittest.TestCase):
         follower = self.connect(number)
 
         def fetched(**fields):
-            return self.parts(self.fetch(
-                follower, topic, {0: fields}, version=11, max_wait_ms=500, min_bytes=1, replica_id=-2))[0]
+            return self.parts(
+                self.fetch(follower, topic, {0: fields}, version=11, max_wait_ms=500, min_bytes=1, replica_id=-2)
+            )[0]
 
         # The follower's high watermark lags slightly behind the leader's.
         self.eventually(lambda: fetched().high_watermark == 3)
@@ -391,8 +450,7 @@ class Protocol(unittest.TestCase):
         reply = self.fetch(follower, topic, {0: {}}, version=16)
         part = self.parts(reply)[0]
         self.assertEqual(part.error_code, NOT_LEADER)
-        self.assertEqual(
-            (part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
+        self.assertEqual((part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
 
     def test_broker_without_a_replica_returns_not_leader_with_the_leader_endpoint(self):
         topic = self.id().split(".")[-1]
@@ -401,24 +459,23 @@ class Protocol(unittest.TestCase):
         leader, epoch = self.leader(topic)
         described = self.described(topic)
         self.ids[topic] = described.topic_id
-        stranger = next(
-            n for n in self.cluster.nodes if n not in described.partitions[0].replica_nodes)
+        stranger = next(n for n in self.cluster.nodes if n not in described.partitions[0].replica_nodes)
         reply = self.fetch(self.connect(stranger), topic, {0: {}}, version=16)
         part = self.parts(reply)[0]
         self.assertEqual(part.error_code, NOT_LEADER)
-        self.assertEqual(
-            (part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
+        self.assertEqual((part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
         self.assertEqual(
             [(node.node_id, node.host, node.port) for node in reply.node_endpoints],
-            [(leader, "127.0.0.1", self.cluster.port(leader))])
+            [(leader, "127.0.0.1", self.cluster.port(leader))],
+        )
 
     def test_fetch_from_a_diverged_log_returns_the_diverging_epoch(self):
         topic = self.topic()
         self.write(topic, 3)
         leader, epoch = self.leader(topic)
-        part = self.parts(self.fetch(
-            self.connect(leader), topic,
-            {0: {"fetch_offset": 9, "last_fetched_epoch": epoch}}))[0]
+        part = self.parts(
+            self.fetch(self.connect(leader), topic, {0: {"fetch_offset": 9, "last_fetched_epoch": epoch}})
+        )[0]
         self.assertEqual(part.error_code, NONE)
         self.assertEqual((part.diverging_epoch.epoch, part.diverging_epoch.end_offset), (epoch, 3))
 
@@ -427,10 +484,19 @@ class Protocol(unittest.TestCase):
     def offsets(self, connection, topic, timestamp, version=8, **fields):
         parts = consumer.ListOffsetsRequest.ListOffsetsTopic
         request = consumer.ListOffsetsRequest(
-            replica_id=-1, isolation_level=0, topics=[parts(name=topic, partitions=[
-                parts.ListOffsetsPartition(**{
-                    "partition_index": 0, "current_leader_epoch": -1, "timestamp": timestamp,
-                    **fields})])])
+            replica_id=-1,
+            isolation_level=0,
+            topics=[
+                parts(
+                    name=topic,
+                    partitions=[
+                        parts.ListOffsetsPartition(
+                            **{"partition_index": 0, "current_leader_epoch": -1, "timestamp": timestamp, **fields}
+                        )
+                    ],
+                )
+            ],
+        )
         reply = self.call(connection, request, consumer.ListOffsetsResponse, version)
         return reply.topics[0].partitions[0]
 
@@ -442,13 +508,19 @@ class Protocol(unittest.TestCase):
         connection = self.connect(leader)
         # The special timestamps are -1 (latest), -2 (earliest), -3 (first record with the maximum timestamp), -4
         # (earliest local), -5 (latest tiered) and -6 (earliest pending upload).
-        expected = {-1: (5, -1), -2: (0, -1), -3: (1, 9_000), -4: (0, -1), 6_000: (1, 9_000),
-                    1_000: (0, 1_000), 9_001: (-1, -1)}
+        expected = {
+            -1: (5, -1),
+            -2: (0, -1),
+            -3: (1, 9_000),
+            -4: (0, -1),
+            6_000: (1, 9_000),
+            1_000: (0, 1_000),
+            9_001: (-1, -1),
+        }
         for position, (offset, timestamp) in expected.items():
             with self.subTest(position=position):
                 found = self.offsets(connection, topic, position)
-                self.assertEqual(
-                    (found.error_code, found.offset, found.timestamp), (NONE, offset, timestamp))
+                self.assertEqual((found.error_code, found.offset, found.timestamp), (NONE, offset, timestamp))
         # Without tiered storage, the latest tiered and earliest pending upload offsets are -1.
         for position, version in ((-5, 9), (-6, 11)):
             found = self.offsets(connection, topic, position, version=version)
@@ -467,10 +539,18 @@ class Protocol(unittest.TestCase):
     def epoch_end(self, connection, topic, epoch, version=4, **fields):
         parts = consumer.OffsetForLeaderEpochRequest.OffsetForLeaderTopic
         request = consumer.OffsetForLeaderEpochRequest(
-            replica_id=-1, topics=[parts(topic=topic, partitions=[
-                parts.OffsetForLeaderPartition(**{
-                    "partition": 0, "current_leader_epoch": -1, "leader_epoch": epoch,
-                    **fields})])])
+            replica_id=-1,
+            topics=[
+                parts(
+                    topic=topic,
+                    partitions=[
+                        parts.OffsetForLeaderPartition(
+                            **{"partition": 0, "current_leader_epoch": -1, "leader_epoch": epoch, **fields}
+                        )
+                    ],
+                )
+            ],
+        )
         reply = self.call(connection, request, consumer.OffsetForLeaderEpochResponse, version)
         return reply.topics[0].partitions[0]
 
@@ -481,8 +561,7 @@ class Protocol(unittest.TestCase):
         connection = self.connect(leader)
         for requested, reported in ((epoch, (epoch, 4)), (epoch + 1, (-1, -1)), (epoch - 1, (-1, -1))):
             found = self.epoch_end(connection, topic, requested)
-            self.assertEqual(
-                (found.error_code, found.leader_epoch, found.end_offset), (NONE, *reported))
+            self.assertEqual((found.error_code, found.leader_epoch, found.end_offset), (NONE, *reported))
         follower = next(n for n in self.cluster.nodes if n != leader)
         found = self.epoch_end(self.connect(follower), topic, epoch)
         self.assertEqual(found.error_code, NOT_LEADER)
@@ -495,39 +574,47 @@ class Protocol(unittest.TestCase):
         topic = self.topic()
         named = metadata.MetadataRequest.MetadataRequestTopic
         reply = self.call(
-            self.connect(1), metadata.MetadataRequest(
-                topics=[named(name=topic, topic_id=NO_TOPIC)] * 2),
-            metadata.MetadataResponse, 12)
+            self.connect(1),
+            metadata.MetadataRequest(topics=[named(name=topic, topic_id=NO_TOPIC)] * 2),
+            metadata.MetadataResponse,
+            12,
+        )
         self.assertEqual([found.name for found in reply.topics], [topic])
 
     def test_create_topics_returns_one_error_for_a_duplicate_topic_name(self):
         wanted = admin.CreateTopicsRequest.CreatableTopic(
-            name="twice", num_partitions=1, replication_factor=1, assignments=[], configs=[])
+            name="twice", num_partitions=1, replication_factor=1, assignments=[], configs=[]
+        )
         other = admin.CreateTopicsRequest.CreatableTopic(
-            name="once", num_partitions=1, replication_factor=1, assignments=[], configs=[])
+            name="once", num_partitions=1, replication_factor=1, assignments=[], configs=[]
+        )
         reply = self.call(
-            self.connect(1), admin.CreateTopicsRequest(
-                topics=[wanted, other, wanted], timeout_ms=10_000, validate_only=False),
-            admin.CreateTopicsResponse, 7)
+            self.connect(1),
+            admin.CreateTopicsRequest(topics=[wanted, other, wanted], timeout_ms=10_000, validate_only=False),
+            admin.CreateTopicsResponse,
+            7,
+        )
         self.assertEqual(
             sorted((found.name, found.error_code) for found in reply.topics),
-            [("once", NONE), ("twice", INVALID_REQUEST)])
+            [("once", NONE), ("twice", INVALID_REQUEST)],
+        )
 
     # Administration
 
     def test_describe_producers_is_served_by_every_replica(self):
         topic = self.topic()
-        producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True})
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True})
         for _ in range(3):
             producer.produce(topic, b"v", partition=0)
         self.assertEqual(producer.flush(10), 0)
         requested = admin.DescribeProducersRequest.TopicRequest
         for node in self.cluster.nodes:
             reply = self.call(
-                self.connect(node), admin.DescribeProducersRequest(topics=[
-                    requested(name=topic, partition_indexes=[0, 7])]),
-                admin.DescribeProducersResponse, 0)
+                self.connect(node),
+                admin.DescribeProducersRequest(topics=[requested(name=topic, partition_indexes=[0, 7])]),
+                admin.DescribeProducersResponse,
+                0,
+            )
             first, other = reply.topics[0].partitions
             self.assertEqual((first.error_code, other.error_code), (NONE, UNKNOWN_TOPIC))
             states = first.active_producers
@@ -536,16 +623,26 @@ class Protocol(unittest.TestCase):
 
     def test_list_config_resources_filters_by_resource_type(self):
         topic = self.topic()
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--group", "g",
-            "--add-config", "consumer.session.timeout.ms=50000")
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--group",
+            "g",
+            "--add-config",
+            "consumer.session.timeout.ms=50000",
+        )
         connection = self.connect(1)
 
         def listed(version, *types):
             reply = self.call(
-                connection, admin.ListConfigResourcesRequest(resource_types=list(types)),
-                admin.ListConfigResourcesResponse, version)
-            return reply.error_code, {
-                (found.resource_type, found.resource_name) for found in reply.config_resources}
+                connection,
+                admin.ListConfigResourcesRequest(resource_types=list(types)),
+                admin.ListConfigResourcesResponse,
+                version,
+            )
+            return reply.error_code, {(found.resource_type, found.resource_name) for found in reply.config_resources}
 
         self.eventually(lambda: (32, "g") in listed(1)[1])
         error, found = listed(1)
@@ -564,13 +661,15 @@ class Protocol(unittest.TestCase):
         def page(first, limit):
             cursor = requested.Cursor(topic_name=topic, partition_index=first) if first else None
             return self.call(
-                connection, requested(
-                    topics=[requested.TopicRequest(name=topic)], response_partition_limit=limit,
-                    cursor=cursor), admin.DescribeTopicPartitionsResponse, 0)
+                connection,
+                requested(topics=[requested.TopicRequest(name=topic)], response_partition_limit=limit, cursor=cursor),
+                admin.DescribeTopicPartitionsResponse,
+                0,
+            )
 
-        self.eventually(lambda: all(
-            list(part.eligible_leader_replicas or []) == [3]
-            for part in page(0, 100).topics[0].partitions))
+        self.eventually(
+            lambda: all(list(part.eligible_leader_replicas or []) == [3] for part in page(0, 100).topics[0].partitions)
+        )
         numbers, first = [], 0
         while True:
             reply = page(first, 2)
@@ -583,19 +682,37 @@ class Protocol(unittest.TestCase):
 
     def test_alter_partition_reassignments_moves_replicas(self):
         topic = "moved"
-        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", topic,
-            "--replica-assignment", "1:2")
+        run(
+            "topics",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--create",
+            "--topic",
+            topic,
+            "--replica-assignment",
+            "1:2",
+        )
         self.write(topic, 5)
         connection = self.connect(2)
 
         def reassign(*replicas):
             topic_type = admin.AlterPartitionReassignmentsRequest.ReassignableTopic
             reply = self.call(
-                connection, admin.AlterPartitionReassignmentsRequest(
-                    timeout_ms=10_000, topics=[topic_type(name=topic, partitions=[
-                        topic_type.ReassignablePartition(
-                            partition_index=0, replicas=list(replicas) or None)])]),
-                admin.AlterPartitionReassignmentsResponse, 0)
+                connection,
+                admin.AlterPartitionReassignmentsRequest(
+                    timeout_ms=10_000,
+                    topics=[
+                        topic_type(
+                            name=topic,
+                            partitions=[
+                                topic_type.ReassignablePartition(partition_index=0, replicas=list(replicas) or None)
+                            ],
+                        )
+                    ],
+                ),
+                admin.AlterPartitionReassignmentsResponse,
+                0,
+            )
             self.assertEqual(reply.error_code, NONE)
             return reply.responses[0].partitions[0].error_code
 
@@ -608,15 +725,17 @@ class Protocol(unittest.TestCase):
 
         self.eventually(lambda: state() == ([3, 2], [2, 3]))
         listed = self.call(
-            connection, admin.ListPartitionReassignmentsRequest(timeout_ms=10_000, topics=None),
-            admin.ListPartitionReassignmentsResponse, 0)
+            connection,
+            admin.ListPartitionReassignmentsRequest(timeout_ms=10_000, topics=None),
+            admin.ListPartitionReassignmentsResponse,
+            0,
+        )
         self.assertEqual((listed.error_code, list(listed.topics)), (NONE, []))
         leader, _ = self.leader(topic)
         self.assertIn(leader, (2, 3))
         self.assertEqual(self.offsets(self.connect(leader), topic, -1).offset, 5)
         # The broker whose replica was removed returns NOT_LEADER_OR_FOLLOWER.
-        self.eventually(lambda: self.offsets(
-            self.connect(1), topic, -1).error_code == NOT_LEADER)
+        self.eventually(lambda: self.offsets(self.connect(1), topic, -1).error_code == NOT_LEADER)
         self.write(topic, 1)
 
     def test_describe_configs_includes_documentation_on_request(self):
@@ -624,11 +743,15 @@ class Protocol(unittest.TestCase):
         resource = admin.DescribeConfigsRequest.DescribeConfigsResource
         for wanted in (True, False):
             reply = self.call(
-                self.connect(1), admin.DescribeConfigsRequest(
-                    resources=[resource(
-                        resource_type=2, resource_name=topic, configuration_keys=["retention.ms"])],
-                    include_synonyms=True, include_documentation=wanted),
-                admin.DescribeConfigsResponse, 4)
+                self.connect(1),
+                admin.DescribeConfigsRequest(
+                    resources=[resource(resource_type=2, resource_name=topic, configuration_keys=["retention.ms"])],
+                    include_synonyms=True,
+                    include_documentation=wanted,
+                ),
+                admin.DescribeConfigsResponse,
+                4,
+            )
             found = reply.results[0].configs
             self.assertEqual([entry.name for entry in found], ["retention.ms"])
             self.assertEqual(bool(found[0].documentation), wanted)
@@ -639,8 +762,11 @@ class Protocol(unittest.TestCase):
     def test_describe_cluster_lists_controllers_and_fenced_brokers_on_request(self):
         def brokers(connection, version=2, **fields):
             reply = self.call(
-                connection, admin.DescribeClusterRequest(**{"endpoint_type": 1, **fields}),
-                admin.DescribeClusterResponse, version)
+                connection,
+                admin.DescribeClusterRequest(**{"endpoint_type": 1, **fields}),
+                admin.DescribeClusterResponse,
+                version,
+            )
             self.assertEqual(reply.error_code, NONE)
             return {(node.broker_id, node.port, node.is_fenced) for node in reply.brokers}
 
@@ -650,13 +776,11 @@ class Protocol(unittest.TestCase):
         controllers = Connection(f"127.0.0.1:{self.cluster.controller_port(1)}")
         self.addCleanup(controllers.close)
         self.assertEqual(
-            brokers(controllers, endpoint_type=2),
-            {(n, self.cluster.controller_port(n), False) for n in ports})
+            brokers(controllers, endpoint_type=2), {(n, self.cluster.controller_port(n), False) for n in ports}
+        )
         self.down(3)
         self.eventually(lambda: brokers(connection) == {(n, ports[n], False) for n in (1, 2)})
-        self.assertEqual(
-            brokers(connection, include_fenced_brokers=True),
-            {(n, ports[n], n == 3) for n in ports})
+        self.assertEqual(brokers(connection, include_fenced_brokers=True), {(n, ports[n], n == 3) for n in ports})
 
     def test_update_features_upgrades_and_downgrades_a_feature_level(self):
         keys = admin.UpdateFeaturesRequest.FeatureUpdateKey
@@ -664,9 +788,10 @@ class Protocol(unittest.TestCase):
         def update(version, level, kind):
             fields = {"upgrade_type": kind} if version > 0 else {"allow_downgrade": kind != 1}
             request = admin.UpdateFeaturesRequest(
-                timeout_ms=10_000, validate_only=False, feature_updates=[
-                    keys(feature="eligible.leader.replicas.version", max_version_level=level,
-                         **fields)])
+                timeout_ms=10_000,
+                validate_only=False,
+                feature_updates=[keys(feature="eligible.leader.replicas.version", max_version_level=level, **fields)],
+            )
             return self.call(self.connect(1), request, admin.UpdateFeaturesResponse, version)
 
         for version in (0, 1, 2):

@@ -9,8 +9,8 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from raw_client import RawClient, decode, frame, record, until, zigzag  # noqa: E402
 from cluster import Cluster, batch  # noqa: E402
+from raw_client import RawClient, decode, frame, record, until, zigzag  # noqa: E402
 
 MEMORY_MAX = 600 << 20
 ZSTD, INVALID_REQUEST, POLICY_VIOLATION = 4, 42, 44
@@ -18,12 +18,20 @@ ZSTD, INVALID_REQUEST, POLICY_VIOLATION = 4, 42, 44
 
 def bomb(size):
     """A zstd batch with one record of `size` zero bytes, which is a multiple of 128 KiB."""
+
     def block(kind, count, data, is_last=False):
         return struct.pack("<I", count << 3 | kind << 1 | is_last)[:3] + data
+
     head = b"\0\0\0" + zigzag(-1) + zigzag(size)
     head = zigzag(len(head) + size + 1) + head
-    return batch(b"\x28\xb5\x2f\xfd\x00\x38" + block(0, len(head), head) + block(1, 1 << 17, b"\0") * (size >> 17)
-                 + block(0, 1, b"\0", True), 1, ZSTD)
+    return batch(
+        b"\x28\xb5\x2f\xfd\x00\x38"
+        + block(0, len(head), head)
+        + block(1, 1 << 17, b"\0") * (size >> 17)
+        + block(0, 1, b"\0", True),
+        1,
+        ZSTD,
+    )
 
 
 class RequestLimits(unittest.TestCase):
@@ -57,12 +65,27 @@ class RequestLimits(unittest.TestCase):
     def large_group(self):
         """Creates a stable classic group whose only member has 500 KB of metadata."""
         self.client.call("FindCoordinator", 1, Key=self.name)
-        member = until(lambda: (response := self.client.call(
-            "JoinGroup", 3, GroupId=self.name, SessionTimeoutMs=300000, RebalanceTimeoutMs=60000, ProtocolType="raw",
-            Protocols=[{"Name": "raw", "Metadata": bytes(500_000)}]))["ErrorCode"] == 0 and response,
-                "the member has joined")
+        member = until(
+            lambda: (
+                (
+                    response := self.client.call(
+                        "JoinGroup",
+                        3,
+                        GroupId=self.name,
+                        SessionTimeoutMs=300000,
+                        RebalanceTimeoutMs=60000,
+                        ProtocolType="raw",
+                        Protocols=[{"Name": "raw", "Metadata": bytes(500_000)}],
+                    )
+                )["ErrorCode"]
+                == 0
+                and response
+            ),
+            "the member has joined",
+        )
         synced = self.client.call(
-            "SyncGroup", 2, GroupId=self.name, GenerationId=member["GenerationId"], MemberId=member["MemberId"])
+            "SyncGroup", 2, GroupId=self.name, GenerationId=member["GenerationId"], MemberId=member["MemberId"]
+        )
         self.assertEqual(synced["ErrorCode"], 0)
 
     def test_describe_groups_caps_the_entries_for_a_group_id_repeated_5000_times(self):
@@ -73,12 +96,26 @@ class RequestLimits(unittest.TestCase):
 
     def test_a_response_above_the_size_limit_closes_the_connection(self):
         self.client.create_topic(self.name)
-        until(lambda: self.client.call("FindCoordinator", 1, Key=self.name)["ErrorCode"] == 0 and self.client.call(
-            "OffsetCommit", 8, GroupId=self.name, Topics=[{"Name": self.name, "Partitions": [
-                {"CommittedMetadata": "m" * 4000}]}])["Topics"][0]["Partitions"][0]["ErrorCode"] == 0,
-                    "the commit succeeds")
-        self.assertIsNone(self.client.exchange(frame(
-            "OffsetFetch", 6, GroupId=self.name, Topics=[{"Name": self.name, "PartitionIndexes": [0] * 30_000}])))
+        until(
+            lambda: (
+                self.client.call("FindCoordinator", 1, Key=self.name)["ErrorCode"] == 0
+                and self.client.call(
+                    "OffsetCommit",
+                    8,
+                    GroupId=self.name,
+                    Topics=[{"Name": self.name, "Partitions": [{"CommittedMetadata": "m" * 4000}]}],
+                )["Topics"][0]["Partitions"][0]["ErrorCode"]
+                == 0
+            ),
+            "the commit succeeds",
+        )
+        self.assertIsNone(
+            self.client.exchange(
+                frame(
+                    "OffsetFetch", 6, GroupId=self.name, Topics=[{"Name": self.name, "PartitionIndexes": [0] * 30_000}]
+                )
+            )
+        )
         self.assertEqual(self.reached("response_size"), 1)
 
     def test_clients_that_never_read_responses_are_disconnected_and_others_are_served(self):
@@ -96,10 +133,21 @@ class RequestLimits(unittest.TestCase):
         count, data = 300, batch(record(bytes(15_000)), 1)
         self.client.create_topic(self.name, count)
         self.assertEqual(
-            {p["ErrorCode"] for p in self.client.produce(self.name, [(n, data) for n in range(count)])}, {0})
+            {p["ErrorCode"] for p in self.client.produce(self.name, [(n, data) for n in range(count)])}, {0}
+        )
         # Each partition is named twice, and is returned once.
-        request = frame("Fetch", 4, MaxBytes=50 << 20, MinBytes=1, Topics=[{"Topic": self.name, "Partitions": [
-            {"Partition": n % count, "PartitionMaxBytes": 1 << 20} for n in range(2 * count)]}])
+        request = frame(
+            "Fetch",
+            4,
+            MaxBytes=50 << 20,
+            MinBytes=1,
+            Topics=[
+                {
+                    "Topic": self.name,
+                    "Partitions": [{"Partition": n % count, "PartitionMaxBytes": 1 << 20} for n in range(2 * count)],
+                }
+            ],
+        )
         consumers = [self.connect(receive_buffer=4096) for _ in range(60)]
         for consumer in consumers:
             consumer.socket.sendall(request)
@@ -122,11 +170,24 @@ class RequestLimits(unittest.TestCase):
         responses = self.client.produce(self.name, [(n, bomb((250 + n * 20) << 20)) for n in (0, 1)])
         self.assertEqual([response["ErrorCode"] == 0 for response in responses], [True, False])
         self.client.produce(self.name, [(n, bomb(200 << 20)) for n in (1, 2, 3)])
-        partitions = self.client.call("ListOffsets", 7, ReplicaId=-1, Topics=[{"Name": self.name, "Partitions": [
-            {"PartitionIndex": n, "Timestamp": time} for n, time in [(0, 0), (1, 1), (2, -3), (3, 0), (3, 0)]]}
-        ])["Topics"][0]["Partitions"]
-        self.assertEqual([(partition["ErrorCode"], partition["Offset"]) for partition in partitions],
-                         [(0, 0)] * 3 + [(INVALID_REQUEST, -1)] * 2)
+        partitions = self.client.call(
+            "ListOffsets",
+            7,
+            ReplicaId=-1,
+            Topics=[
+                {
+                    "Name": self.name,
+                    "Partitions": [
+                        {"PartitionIndex": n, "Timestamp": time}
+                        for n, time in [(0, 0), (1, 1), (2, -3), (3, 0), (3, 0)]
+                    ],
+                }
+            ],
+        )["Topics"][0]["Partitions"]
+        self.assertEqual(
+            [(partition["ErrorCode"], partition["Offset"]) for partition in partitions],
+            [(0, 0)] * 3 + [(INVALID_REQUEST, -1)] * 2,
+        )
 
     def test_metadata_returns_a_topic_once_when_it_is_requested_with_many_topic_ids(self):
         self.client.create_topic(self.name)
@@ -135,14 +196,24 @@ class RequestLimits(unittest.TestCase):
 
     def test_create_topics_rejects_excessive_partition_counts_before_replica_placement(self):
         topics = [{"Name": f"t{n}", "NumPartitions": 20_000, "ReplicationFactor": 1} for n in range(2000)]
-        results = self.client.call("CreateTopics", 7, TimeoutMs=30000, ValidateOnly=True, Topics=[
-            *topics, {"Name": "small", "NumPartitions": 1, "ReplicationFactor": 1}])["Topics"]
+        results = self.client.call(
+            "CreateTopics",
+            7,
+            TimeoutMs=30000,
+            ValidateOnly=True,
+            Topics=[*topics, {"Name": "small", "NumPartitions": 1, "ReplicationFactor": 1}],
+        )["Topics"]
         self.assertEqual([result["ErrorCode"] for result in results], [POLICY_VIOLATION] * 2000 + [0])
 
     def test_a_fetch_session_limits_the_number_of_unknown_partitions_it_caches(self):
         def session(count):
-            return self.client.call("Fetch", 7, SessionEpoch=0, Topics=[
-                {"Topic": "absent", "Partitions": [{"Partition": n} for n in range(count)]}])["SessionId"]
+            return self.client.call(
+                "Fetch",
+                7,
+                SessionEpoch=0,
+                Topics=[{"Topic": "absent", "Partitions": [{"Partition": n} for n in range(count)]}],
+            )["SessionId"]
+
         self.assertNotEqual(session(1000), 0)
         self.assertEqual(session(1001), 0)
         self.assertEqual(self.reached("fetch_session"), 1)

@@ -11,8 +11,8 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from raw_client import API_NAMES, MESSAGES, RawClient, codec, frame, record, until  # noqa: E402
 from cluster import Cluster, batch  # noqa: E402
+from raw_client import API_NAMES, MESSAGES, RawClient, codec, frame, record, until  # noqa: E402
 
 # A new API must be added to one of these three lists after its authorization has been reviewed.
 # The responses of these APIs contain stored names that the request does not contain.
@@ -43,13 +43,33 @@ ALL, CREATE, ALLOW, LITERAL, PREFIXED = 2, 5, 3, 3, 4
 VARIANTS = 12
 
 CHOICES = {
-    "Acks": [1], "TimeoutMs": [1000], "TransactionTimeoutMs": [60000], "MaxBytes": [1 << 20],
-    "PartitionMaxBytes": [1 << 20], "MaxRecords": [10], "Timestamp": [-1, -2, 0], "ReplicaId": [-1, -1, -1, 1],
-    "KeyType": [0, 1], "ResourceType": [TOPIC, GROUP], "EndpointType": [1, 2], "ResponsePartitionLimit": [1, 2, 100],
-    "ResourceTypeFilter": [1], "PatternTypeFilter": [1], "Operation": [1], "PermissionType": [1], "Count": [3],
-    "NumPartitions": [1], "ReplicationFactor": [1], "MemberEpoch": [-1, 0, 1], "RebalanceTimeoutMs": [1000],
-    "SubscribedTopicRegex": [".*"], "TransactionalIdPattern": [".*"], "MemberId": ["", "member"],
-    "ClientSoftwareName": ["raw"], "ClientSoftwareVersion": ["1"]}
+    "Acks": [1],
+    "TimeoutMs": [1000],
+    "TransactionTimeoutMs": [60000],
+    "MaxBytes": [1 << 20],
+    "PartitionMaxBytes": [1 << 20],
+    "MaxRecords": [10],
+    "Timestamp": [-1, -2, 0],
+    "ReplicaId": [-1, -1, -1, 1],
+    "KeyType": [0, 1],
+    "ResourceType": [TOPIC, GROUP],
+    "EndpointType": [1, 2],
+    "ResponsePartitionLimit": [1, 2, 100],
+    "ResourceTypeFilter": [1],
+    "PatternTypeFilter": [1],
+    "Operation": [1],
+    "PermissionType": [1],
+    "Count": [3],
+    "NumPartitions": [1],
+    "ReplicationFactor": [1],
+    "MemberEpoch": [-1, 0, 1],
+    "RebalanceTimeoutMs": [1000],
+    "SubscribedTopicRegex": [".*"],
+    "TransactionalIdPattern": [".*"],
+    "MemberId": ["", "member"],
+    "ClientSoftwareName": ["raw"],
+    "ClientSoftwareVersion": ["1"],
+}
 
 
 class Requests:
@@ -112,23 +132,37 @@ class Requests:
 
 class ResourceVisibility(unittest.TestCase):
     def setUp(self):
-        users = 'org.apache.kafka.common.security.plain.PlainLoginModule required ' \
-                'user_outsider="secret" user_member="secret";'
-        self.cluster = Cluster(1, **{
-            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "super.users": "User:ANONYMOUS", "sasl.enabled.mechanisms": "PLAIN",
-            "inter.broker.listener.name": "PLAINTEXT", "controller.listener.names": "CONTROLLER,ADMIN",
-            "listener.security.protocol.map":
-                "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT,ADMIN:SASL_PLAINTEXT",
-            "listener.name.users.plain.sasl.jaas.config": users, "listener.name.admin.plain.sasl.jaas.config": users,
-            "group.streams.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 2,
-            **{f"{prefix}.{key}": 1 for prefix in ("transaction.state.log", "share.coordinator.state.topic")
-               for key in ("replication.factor", "min.isr", "num.partitions")}})
+        users = (
+            "org.apache.kafka.common.security.plain.PlainLoginModule required "
+            'user_outsider="secret" user_member="secret";'
+        )
+        self.cluster = Cluster(
+            1,
+            **{
+                "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                "super.users": "User:ANONYMOUS",
+                "sasl.enabled.mechanisms": "PLAIN",
+                "inter.broker.listener.name": "PLAINTEXT",
+                "controller.listener.names": "CONTROLLER,ADMIN",
+                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT,ADMIN:SASL_PLAINTEXT",
+                "listener.name.users.plain.sasl.jaas.config": users,
+                "listener.name.admin.plain.sasl.jaas.config": users,
+                "group.streams.initial.rebalance.delay.ms": 0,
+                "offsets.topic.num.partitions": 2,
+                **{
+                    f"{prefix}.{key}": 1
+                    for prefix in ("transaction.state.log", "share.coordinator.state.topic")
+                    for key in ("replication.factor", "min.isr", "num.partitions")
+                },
+            },
+        )
         self.addCleanup(self.cluster.stop)
         self.broker_port, self.controller_port = self.cluster.port(2), self.cluster.controller_port(2)
         node = self.cluster.nodes[1]
-        node.write_config(listeners=f"{node.properties['listeners']},USERS://127.0.0.1:{self.broker_port},"
-                                    f"ADMIN://127.0.0.1:{self.controller_port}")
+        node.write_config(
+            listeners=f"{node.properties['listeners']},USERS://127.0.0.1:{self.broker_port},"
+            f"ADMIN://127.0.0.1:{self.controller_port}"
+        )
         self.cluster.start()
         self.admin = self.connect(self.cluster.port(1))
         self.topic_ids = [self.admin.create_topic(name, 2) for name in TOPICS]
@@ -149,50 +183,115 @@ class ResourceVisibility(unittest.TestCase):
             self.assertEqual(self.admin.produce(name, [(0, batch(record(b"hidden-record"), 1))])[0]["ErrorCode"], 0)
         self.succeed("FindCoordinator", 1, Key=GROUPS[0])
         self.succeed(
-            "OffsetCommit", 8, lambda response: response["Topics"][0]["Partitions"][0]["ErrorCode"],
-            GroupId="team-offsets", Topics=[{"Name": name, "Partitions": [
-                {"PartitionIndex": 0, "CommittedOffset": 1, "CommittedMetadata": "hidden-metadata"}]}
-                for name in TOPICS])
+            "OffsetCommit",
+            8,
+            lambda response: response["Topics"][0]["Partitions"][0]["ErrorCode"],
+            GroupId="team-offsets",
+            Topics=[
+                {
+                    "Name": name,
+                    "Partitions": [{"PartitionIndex": 0, "CommittedOffset": 1, "CommittedMetadata": "hidden-metadata"}],
+                }
+                for name in TOPICS
+            ],
+        )
         joining = {"MemberId": "member", "RebalanceTimeoutMs": 60000, "TopicPartitions": []}
         self.succeed("ConsumerGroupHeartbeat", 1, GroupId="team-consumer", SubscribedTopicNames=TOPICS, **joining)
         self.succeed("ConsumerGroupHeartbeat", 1, GroupId="team-pattern", SubscribedTopicRegex=".*", **joining)
         self.succeed("ShareGroupHeartbeat", 1, GroupId="team-share", MemberId="member", SubscribedTopicNames=TOPICS)
         self.succeed(
-            "StreamsGroupHeartbeat", 0, GroupId="team-streams", MemberId="member", RebalanceTimeoutMs=60000,
-            ProcessId="process", ActiveTasks=[], StandbyTasks=[], WarmupTasks=[], Topology={"Subtopologies": [
-                {"SubtopologyId": "0", "SourceTopics": [*TOPICS, "hidden-missing"]}]})
-        until(lambda: self.admin.call("DescribeShareGroupOffsets", 0, Groups=[
-            {"GroupId": "team-share", "Topics": None}])["Groups"][0]["Topics"], "the share group has partitions")
+            "StreamsGroupHeartbeat",
+            0,
+            GroupId="team-streams",
+            MemberId="member",
+            RebalanceTimeoutMs=60000,
+            ProcessId="process",
+            ActiveTasks=[],
+            StandbyTasks=[],
+            WarmupTasks=[],
+            Topology={"Subtopologies": [{"SubtopologyId": "0", "SourceTopics": [*TOPICS, "hidden-missing"]}]},
+        )
+        until(
+            lambda: self.admin.call("DescribeShareGroupOffsets", 0, Groups=[{"GroupId": "team-share", "Topics": None}])[
+                "Groups"
+            ][0]["Topics"],
+            "the share group has partitions",
+        )
 
     def create_transaction_and_users(self):
         self.succeed("FindCoordinator", 1, Key=TRANSACTION, KeyType=1)
         producer = self.succeed("InitProducerId", 4, TransactionalId=TRANSACTION, TransactionTimeoutMs=600000)
         self.succeed(
-            "AddPartitionsToTxn", 3,
+            "AddPartitionsToTxn",
+            3,
             lambda response: response["ResultsByTopicV3AndBelow"][0]["ResultsByPartition"][0]["PartitionErrorCode"],
-            V3AndBelowTransactionalId=TRANSACTION, V3AndBelowProducerId=producer["ProducerId"],
+            V3AndBelowTransactionalId=TRANSACTION,
+            V3AndBelowProducerId=producer["ProducerId"],
             V3AndBelowProducerEpoch=producer["ProducerEpoch"],
-            V3AndBelowTopics=[{"Name": name, "Partitions": [0]} for name in TOPICS])
-        self.admin.call("AlterClientQuotas", 1, Entries=[{
-            "Entity": [{"EntityType": "user", "EntityName": "hidden-user"}],
-            "Ops": [{"Key": "producer_byte_rate", "Value": 1e6}]}])
-        self.admin.call("AlterUserScramCredentials", 0, Upsertions=[{
-            "Name": "hidden-user", "Mechanism": 1, "Iterations": 4096, "Salt": b"s", "SaltedPassword": bytes(32)}])
-        self.admin.call("CreateAcls", 3, Creations=[
-            {"ResourceType": kind, "ResourceName": name, "ResourcePatternType": pattern, "Principal": f"User:{user}",
-             "Host": "*", "Operation": operation, "PermissionType": ALLOW}
-            for user, operation, kind, pattern, name in [
-                ("member", ALL, GROUP, PREFIXED, "team-"), ("member", ALL, TRANSACTIONAL_ID, PREFIXED, "team-"),
-                ("member", CREATE, TOPIC, LITERAL, "hidden_topic_b"), ("hidden-user", ALL, TOPIC, LITERAL, TOPICS[1])]])
-        until(lambda: self.admin.call(
-            "DescribeAcls", 3, ResourceTypeFilter=1, ResourceNameFilter=None, PatternTypeFilter=1,
-            PrincipalFilter=None, HostFilter=None, Operation=1, PermissionType=1)["Resources"], "the ACLs are known")
+            V3AndBelowTopics=[{"Name": name, "Partitions": [0]} for name in TOPICS],
+        )
+        self.admin.call(
+            "AlterClientQuotas",
+            1,
+            Entries=[
+                {
+                    "Entity": [{"EntityType": "user", "EntityName": "hidden-user"}],
+                    "Ops": [{"Key": "producer_byte_rate", "Value": 1e6}],
+                }
+            ],
+        )
+        self.admin.call(
+            "AlterUserScramCredentials",
+            0,
+            Upsertions=[
+                {"Name": "hidden-user", "Mechanism": 1, "Iterations": 4096, "Salt": b"s", "SaltedPassword": bytes(32)}
+            ],
+        )
+        self.admin.call(
+            "CreateAcls",
+            3,
+            Creations=[
+                {
+                    "ResourceType": kind,
+                    "ResourceName": name,
+                    "ResourcePatternType": pattern,
+                    "Principal": f"User:{user}",
+                    "Host": "*",
+                    "Operation": operation,
+                    "PermissionType": ALLOW,
+                }
+                for user, operation, kind, pattern, name in [
+                    ("member", ALL, GROUP, PREFIXED, "team-"),
+                    ("member", ALL, TRANSACTIONAL_ID, PREFIXED, "team-"),
+                    ("member", CREATE, TOPIC, LITERAL, "hidden_topic_b"),
+                    ("hidden-user", ALL, TOPIC, LITERAL, TOPICS[1]),
+                ]
+            ],
+        )
+        until(
+            lambda: self.admin.call(
+                "DescribeAcls",
+                3,
+                ResourceTypeFilter=1,
+                ResourceNameFilter=None,
+                PatternTypeFilter=1,
+                PrincipalFilter=None,
+                HostFilter=None,
+                Operation=1,
+                PermissionType=1,
+            )["Resources"],
+            "the ACLs are known",
+        )
 
     def advertised(self, port, user=None):
         """The versions of each API that a listener serves."""
-        return {API_NAMES[api["ApiKey"]]: range(
-            max(api["MinVersion"], MESSAGES[API_NAMES[api["ApiKey"]] + "Request"]["versions"][0]),
-            api["MaxVersion"] + 1) for api in self.connect(port, user).call("ApiVersions", 0)["ApiKeys"]}
+        return {
+            API_NAMES[api["ApiKey"]]: range(
+                max(api["MinVersion"], MESSAGES[API_NAMES[api["ApiKey"]] + "Request"]["versions"][0]),
+                api["MaxVersion"] + 1,
+            )
+            for api in self.connect(port, user).call("ApiVersions", 0)["ApiKeys"]
+        }
 
     def exchanges(self, port, user, apis, variants=VARIANTS):
         """Yields the API, version, request, response and client of every generated request."""
@@ -215,13 +314,15 @@ class ResourceVisibility(unittest.TestCase):
 
     def check(self, port, user, names, variants=VARIANTS):
         for api, version, request, response, client in self.exchanges(
-                port, user, LISTING + READING + CHANGING, variants):
+            port, user, LISTING + READING + CHANGING, variants
+        ):
             self.assertEqual(self.leaked(names, request, response), [], f"{api} v{version} for {user}: {request}")
             if api not in CHANGING and TOPICS[0].encode() in request:
                 # A hidden topic must look exactly like one that does not exist.
                 absent = client.exchange(request.replace(TOPICS[0].encode(), b"hidden.topic.A"))
                 self.assertEqual(
-                    absent.replace(b"hidden.topic.A", TOPICS[0].encode()), response, f"{api} v{version} for {user}")
+                    absent.replace(b"hidden.topic.A", TOPICS[0].encode()), response, f"{api} v{version} for {user}"
+                )
 
     def test_no_api_leaks_resource_names_to_an_unauthorized_principal(self):
         served = self.advertised(self.broker_port, "outsider") | self.advertised(self.controller_port, "outsider")
@@ -229,8 +330,11 @@ class ResourceVisibility(unittest.TestCase):
         topics = [*TOPICS, *VALUES, "hidden-missing"]
         everything = [*topics, *GROUPS, TRANSACTION]
         # The generated requests must be able to find a leak: they reveal hidden names to the super user.
-        revealing = {api for api, _, request, response, _ in self.exchanges(self.cluster.port(1), None, LISTING)
-                     if self.leaked(everything, request, response)}
+        revealing = {
+            api
+            for api, _, request, response, _ in self.exchanges(self.cluster.port(1), None, LISTING)
+            if self.leaked(everything, request, response)
+        }
         self.assertEqual(revealing, set(LISTING))
         self.check(self.broker_port, "member", topics)
         self.check(self.broker_port, "outsider", everything, variants=6)

@@ -33,13 +33,18 @@ class SaslAuthentication(unittest.TestCase):
     def metric(self, name):
         found = re.search(
             rf'kafka_server_socketservermetrics_{name}_total\{{listener="SASL"\}} (\d+)',
-            self.cluster.nodes[1].metrics())
+            self.cluster.nodes[1].metrics(),
+        )
         return int(found[1])
 
     def settings(self, mechanism, password=None, user="ann"):
         return {
-            "bootstrap.servers": self.cluster.bootstrap, "security.protocol": "SASL_PLAINTEXT",
-            "sasl.mechanism": mechanism, "sasl.username": user, "sasl.password": password or PASSWORDS[user]}
+            "bootstrap.servers": self.cluster.bootstrap,
+            "security.protocol": "SASL_PLAINTEXT",
+            "sasl.mechanism": mechanism,
+            "sasl.username": user,
+            "sasl.password": password or PASSWORDS[user],
+        }
 
     def test_librdkafka_authenticates_with_every_sasl_mechanism(self):
         from confluent_kafka import Producer
@@ -71,9 +76,12 @@ class SaslAuthentication(unittest.TestCase):
 
         def login(token, errors):
             settings = {
-                "bootstrap.servers": self.cluster.bootstrap, "security.protocol": "SASL_PLAINTEXT",
-                "sasl.mechanism": "OAUTHBEARER", "error_cb": errors.append,
-                "oauth_cb": lambda _: (token, time.time() + 60)}
+                "bootstrap.servers": self.cluster.bootstrap,
+                "security.protocol": "SASL_PLAINTEXT",
+                "sasl.mechanism": "OAUTHBEARER",
+                "error_cb": errors.append,
+                "oauth_cb": lambda _: (token, time.time() + 60),
+            }
             producer = Producer(settings)
             producer.produce("open", b"value")
             return producer
@@ -92,8 +100,11 @@ class SaslAuthentication(unittest.TestCase):
         for mechanism in MECHANISMS:
             with self.subTest(mechanism=mechanism):
                 settings = {
-                    "bootstrap_servers": self.cluster.bootstrap, "security_protocol": "SASL_PLAINTEXT",
-                    "sasl_mechanism": mechanism, "sasl_plain_username": "ann"}
+                    "bootstrap_servers": self.cluster.bootstrap,
+                    "security_protocol": "SASL_PLAINTEXT",
+                    "sasl_mechanism": mechanism,
+                    "sasl_plain_username": "ann",
+                }
                 producer = KafkaProducer(**settings, sasl_plain_password=PASSWORDS["ann"])
                 producer.send("open", b"value").get(20)
                 producer.close()
@@ -108,7 +119,10 @@ class SaslAuthentication(unittest.TestCase):
         command.insert(1, f"-Dseconds={seconds}")
         done = subprocess.run(
             [*command, self.cluster.bootstrap, "open", "security.protocol=SASL_PLAINTEXT", *settings],
-            capture_output=True, text=True, timeout=120)
+            capture_output=True,
+            text=True,
+            timeout=120,
+        )
         self.assertEqual(done.returncode, 0, done.stderr[-3000:])
         return done.stdout.strip()
 
@@ -116,15 +130,19 @@ class SaslAuthentication(unittest.TestCase):
         for mechanism in MECHANISMS:
             module = plain if mechanism == "PLAIN" else scram
             with self.subTest(mechanism=mechanism):
-                self.assertEqual("done", self.java(
-                    f"sasl.mechanism={mechanism}", f"sasl.jaas.config={module('ann', PASSWORDS['ann'])}"))
+                self.assertEqual(
+                    "done",
+                    self.java(f"sasl.mechanism={mechanism}", f"sasl.jaas.config={module('ann', PASSWORDS['ann'])}"),
+                )
                 output = self.java(f"sasl.mechanism={mechanism}", f"sasl.jaas.config={module('ann', 'wrong')}")
                 self.assertRegex(output, "^SaslAuthenticationException Authentication failed")
 
     def test_java_client_reauthenticates_before_its_sasl_session_expires(self):
         before = self.metric("successful_reauthentication")
-        self.assertEqual("done", self.java(
-            "sasl.mechanism=SCRAM-SHA-512", f"sasl.jaas.config={scram('ann', PASSWORDS['ann'])}", seconds=8))
+        self.assertEqual(
+            "done",
+            self.java("sasl.mechanism=SCRAM-SHA-512", f"sasl.jaas.config={scram('ann', PASSWORDS['ann'])}", seconds=8),
+        )
         self.assertGreaterEqual(self.metric("successful_reauthentication"), before + 2)
         self.assertEqual(self.metric("expired_connections_killed"), 0)
 
@@ -136,8 +154,14 @@ class SaslAuthentication(unittest.TestCase):
         self.assertIn("Invalid username or password", rejected.stderr)
         begun = time.monotonic()
         rejected = self.cluster.tool(
-            "console-producer", "--topic", "open", password="wrong", mechanism="SCRAM-SHA-512", check=False,
-            input="value\n")
+            "console-producer",
+            "--topic",
+            "open",
+            password="wrong",
+            mechanism="SCRAM-SHA-512",
+            check=False,
+            input="value\n",
+        )
         self.assertEqual(rejected.returncode, 1, rejected.stderr)
         self.assertIn("invalid credentials", rejected.stderr)
         self.assertLess(time.monotonic() - begun, 10)
@@ -145,8 +169,17 @@ class SaslAuthentication(unittest.TestCase):
     def test_cli_tools_reauthenticate_before_their_sasl_session_expires(self):
         before = self.metric("successful_reauthentication")
         self.cluster.tool(
-            "producer-perf-test", "--topic", "open", "--num-records", "800", "--record-size", "100", "--throughput",
-            "100", mechanism="SCRAM-SHA-256")
+            "producer-perf-test",
+            "--topic",
+            "open",
+            "--num-records",
+            "800",
+            "--record-size",
+            "100",
+            "--throughput",
+            "100",
+            mechanism="SCRAM-SHA-256",
+        )
         self.assertGreaterEqual(self.metric("successful_reauthentication"), before + 2)
         self.assertEqual(self.metric("expired_connections_killed"), 0)
 
@@ -191,10 +224,16 @@ class SaslOverTls(unittest.TestCase):
         with LoginCluster(3, "SCRAM-SHA-256", encrypted=True) as cluster:
             cluster.start()
             cluster.tool("topics", "--create", "--topic", "open", "--partitions", "3", mechanism="SCRAM-SHA-512")
-            producer = Producer({
-                "bootstrap.servers": cluster.bootstrap, **cluster.certificates.librdkafka(),
-                "security.protocol": "sasl_ssl", "sasl.mechanism": "PLAIN", "sasl.username": "ann",
-                "sasl.password": PASSWORDS["ann"]})
+            producer = Producer(
+                {
+                    "bootstrap.servers": cluster.bootstrap,
+                    **cluster.certificates.librdkafka(),
+                    "security.protocol": "sasl_ssl",
+                    "sasl.mechanism": "PLAIN",
+                    "sasl.username": "ann",
+                    "sasl.password": PASSWORDS["ann"],
+                }
+            )
             producer.produce("open", b"value")
             self.assertEqual(producer.flush(20), 0)
 
@@ -205,8 +244,10 @@ class PerUserAclsAndQuotas(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = LoginCluster(
-            1, authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            super_users="User:node;User:bob")
+            1,
+            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            super_users="User:node;User:bob",
+        )
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
 
@@ -228,13 +269,32 @@ class PerUserAclsAndQuotas(unittest.TestCase):
         tool = self.cluster.tool
         tool("topics", "--create", "--topic", "limits", "--partitions", "1", user="bob")
         tool("acls", "--add", "--allow-principal", "User:ann", "--operation", "Write", "--topic", "limits", user="bob")
-        tool("configs", "--alter", "--entity-type", "users", "--entity-name", "ann", "--add-config",
-             "producer_byte_rate=20000", user="bob")
+        tool(
+            "configs",
+            "--alter",
+            "--entity-type",
+            "users",
+            "--entity-name",
+            "ann",
+            "--add-config",
+            "producer_byte_rate=20000",
+            user="bob",
+        )
         times = {}
         for user in "bob", "ann":
             begun = time.monotonic()
-            tool("producer-perf-test", "--topic", "limits", "--num-records", "400", "--record-size", "1000",
-                 "--throughput", "-1", user=user)
+            tool(
+                "producer-perf-test",
+                "--topic",
+                "limits",
+                "--num-records",
+                "400",
+                "--record-size",
+                "1000",
+                "--throughput",
+                "-1",
+                user=user,
+            )
             times[user] = time.monotonic() - begun
         self.assertGreater(times["ann"], times["bob"] + 2, times)
 
@@ -248,10 +308,16 @@ class InterBrokerSasl(unittest.TestCase):
         with LoginCluster(3, mechanism, connections_max_reauth_ms=2000) as cluster:
             cluster.start()
             cluster.tool("topics", "--create", "--topic", "kept", "--partitions", "3", "--replication-factor", "3")
-            producer = Producer({
-                "bootstrap.servers": cluster.bootstrap, "security.protocol": "SASL_PLAINTEXT",
-                "enable.idempotence": True, "sasl.mechanism": "SCRAM-SHA-256", "sasl.username": "ann",
-                "sasl.password": PASSWORDS["ann"]})
+            producer = Producer(
+                {
+                    "bootstrap.servers": cluster.bootstrap,
+                    "security.protocol": "SASL_PLAINTEXT",
+                    "enable.idempotence": True,
+                    "sasl.mechanism": "SCRAM-SHA-256",
+                    "sasl.username": "ann",
+                    "sasl.password": PASSWORDS["ann"],
+                }
+            )
             rejected, count, stopped = [], [0], threading.Event()
 
             def write():

@@ -7,16 +7,16 @@ import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Integration"))
 
-from cluster import Cluster, run  # noqa: E402
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition  # noqa: E402
-from confluent_kafka.schema_registry import (  # noqa: E402
-    Schema, SchemaReference, SchemaRegistryClient, header_schema_id_serializer)
+from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient, header_schema_id_serializer  # noqa: E402
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer  # noqa: E402
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer  # noqa: E402
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer  # noqa: E402
 from confluent_kafka.serialization import MessageField, SerializationContext  # noqa: E402
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory  # noqa: E402
 from kafka import KafkaProducer  # noqa: E402
+
+from cluster import Cluster, run  # noqa: E402
 from schema_registry import FAST_GROUPS, LIMIT, Registry, record_schema  # noqa: E402
 
 STRATEGY = "io.confluent.kafka.serializers.subject."
@@ -27,10 +27,14 @@ def protobuf_user_class():
     pool, kinds = descriptor_pool.DescriptorPool(), descriptor_pb2.FieldDescriptorProto
     address = descriptor_pb2.FileDescriptorProto(name="shop/address.proto", package="shop", syntax="proto3")
     address.message_type.add(name="Address").field.add(
-        name="city", number=1, type=kinds.TYPE_STRING, label=kinds.LABEL_OPTIONAL)
-    user = descriptor_pb2.FileDescriptorProto(name="user.proto", package="shop", syntax="proto3", dependency=[address.name])
+        name="city", number=1, type=kinds.TYPE_STRING, label=kinds.LABEL_OPTIONAL
+    )
+    user = descriptor_pb2.FileDescriptorProto(
+        name="user.proto", package="shop", syntax="proto3", dependency=[address.name]
+    )
     user.message_type.add(name="User").field.add(
-        name="home", number=1, type=kinds.TYPE_MESSAGE, type_name=".shop.Address", label=kinds.LABEL_OPTIONAL)
+        name="home", number=1, type=kinds.TYPE_MESSAGE, type_name=".shop.Address", label=kinds.LABEL_OPTIONAL
+    )
     for file in address, user:
         pool.Add(file)
     return message_factory.GetMessageClass(pool.FindMessageTypeByName("shop.User"))
@@ -69,29 +73,49 @@ class Serializers(WithRegistry):
         self.addCleanup(consumer.close)
         consumer.assign([TopicPartition(topic, 0, 0)])
         message = consumer.poll(LIMIT)
-        self.assertEqual(deserializer(message.value(), SerializationContext(topic, MessageField.VALUE, message.headers())), value)
+        self.assertEqual(
+            deserializer(message.value(), SerializationContext(topic, MessageField.VALUE, message.headers())), value
+        )
         self.assertEqual(len(self.client().get_latest_version(f"{topic}-value").schema.references), 1)
 
     def test_avro_with_a_reference_and_both_framings(self):
         self.client().register_schema("avro-address", Schema(record_schema("Address", "city"), "AVRO"))
-        schema = Schema(record_schema("User", {"name": "home", "type": "Address"}), "AVRO",
-                        [SchemaReference("Address", "avro-address", 1)])
+        schema = Schema(
+            record_schema("User", {"name": "home", "type": "Address"}),
+            "AVRO",
+            [SchemaReference("Address", "avro-address", 1)],
+        )
         for topic, settings in ("avro", {}), ("avro-header", {"schema.id.serializer": header_schema_id_serializer}):
-            self.round_trip(topic, AvroSerializer(self.client(), schema, conf=settings), AvroDeserializer(self.client()),
-                            {"home": {"city": "Trondheim"}})
+            self.round_trip(
+                topic,
+                AvroSerializer(self.client(), schema, conf=settings),
+                AvroDeserializer(self.client()),
+                {"home": {"city": "Trondheim"}},
+            )
 
     def test_json_schema_with_a_reference(self):
         address = {"type": "object", "properties": {"city": {"type": "string"}}}
         self.client().register_schema("json-address", Schema(json.dumps(address), "JSON"))
-        schema = Schema(json.dumps({"title": "User", "type": "object", "properties": {"home": {"$ref": "address.json"}}}),
-                        "JSON", [SchemaReference("address.json", "json-address", 1)])
-        self.round_trip("json", JSONSerializer(schema, self.client()),
-                        JSONDeserializer(None, schema_registry_client=self.client()), {"home": {"city": "Trondheim"}})
+        schema = Schema(
+            json.dumps({"title": "User", "type": "object", "properties": {"home": {"$ref": "address.json"}}}),
+            "JSON",
+            [SchemaReference("address.json", "json-address", 1)],
+        )
+        self.round_trip(
+            "json",
+            JSONSerializer(schema, self.client()),
+            JSONDeserializer(None, schema_registry_client=self.client()),
+            {"home": {"city": "Trondheim"}},
+        )
 
     def test_protobuf_with_an_import(self):
         user = protobuf_user_class()
-        self.round_trip("protobuf", ProtobufSerializer(user, self.client()),
-                        ProtobufDeserializer(user, schema_registry_client=self.client()), user(home={"city": "Trondheim"}))
+        self.round_trip(
+            "protobuf",
+            ProtobufSerializer(user, self.client()),
+            ProtobufDeserializer(user, schema_registry_client=self.client()),
+            user(home={"city": "Trondheim"}),
+        )
 
 
 class SchemaIDValidation(WithRegistry):
@@ -102,19 +126,31 @@ class SchemaIDValidation(WithRegistry):
         self.cluster.create_topic("checked", confluent_value_schema_validation="true")
         good, foreign = self.framed("checked-value", "Good"), self.framed("other-value", "Foreign")
         for codec in "none", "gzip", "zstd":
-            self.assertEqual(self.produce("checked", *[{"value": value} for value in (good, None, good[:5], good * 99)],
-                                          **{"compression.type": codec}), [None] * 4)
+            self.assertEqual(
+                self.produce(
+                    "checked",
+                    *[{"value": value} for value in (good, None, good[:5], good * 99)],
+                    **{"compression.type": codec},
+                ),
+                [None] * 4,
+            )
         for bad in b"", good[:4], b"plain text " * 99, b"\0\x7f\xff\xff\xff" + good, b"\1" + good, foreign:
             with self.subTest(bad=bad[:12]):
                 # The broker rejects the whole batch, and names the record that caused it.
-                errors = self.produce("checked", {"value": good}, {"value": bad}, {"value": good}, **{"compression.type": "lz4"})
+                errors = self.produce(
+                    "checked", {"value": good}, {"value": bad}, {"value": good}, **{"compression.type": "lz4"}
+                )
                 self.assertEqual(errors[1], KafkaError.INVALID_RECORD)
                 self.assertNotIn(None, errors)
         # A header takes precedence over the prefix, also if the previous record had a header of the same size.
         accepted = {"value": b"bare", "headers": [("__value_schema_id", good[:5])]}
-        self.assertEqual(self.produce("checked", accepted, accepted, {"value": good, "headers": [("a", b"b")]}), [None] * 3)
+        self.assertEqual(
+            self.produce("checked", accepted, accepted, {"value": good, "headers": [("a", b"b")]}), [None] * 3
+        )
         for header in ("__value_schema_id", foreign[:5]), ("__value_schema_id", b"\1" + bytes(16)):
-            self.assertEqual(self.produce("checked", accepted, {"value": good, "headers": [header]})[1], KafkaError.INVALID_RECORD)
+            self.assertEqual(
+                self.produce("checked", accepted, {"value": good, "headers": [header]})[1], KafkaError.INVALID_RECORD
+            )
         renamed = {"value": b"bare", "headers": [("_xvalue_schema_id", good[:5])]}
         self.assertEqual(self.produce("checked", accepted, renamed)[1], KafkaError.INVALID_RECORD)
 
@@ -132,8 +168,16 @@ class SchemaIDValidation(WithRegistry):
         for number in range(20):
             producer.send("fresh", b"any value", self.framed(f"fresh-K{number}", f"K{number}")).get(LIMIT)
         self.assertEqual(self.produce("fresh", {"key": self.framed("stale-K", "K")}), [KafkaError.INVALID_RECORD])
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--topic", "fresh",
-            "--delete-config", "confluent.key.schema.validation")
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--topic",
+            "fresh",
+            "--delete-config",
+            "confluent.key.schema.validation",
+        )
         self.assertEqual(self.produce("fresh", {"key": b"plain"}), [None])
 
 

@@ -33,8 +33,18 @@ class ShareAdministration(unittest.TestCase):
 
     def test_share_group_starts_at_the_configured_or_altered_offset(self):
         self.cluster.create_topic("again", 3, 3)
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type", "groups",
-            "--entity-name", "readers", "--add-config", "share.auto.offset.reset=earliest")
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--entity-type",
+            "groups",
+            "--entity-name",
+            "readers",
+            "--add-config",
+            "share.auto.offset.reset=earliest",
+        )
         self.run_java("ShareOffsets", self.cluster.bootstrap, "again", "readers")
 
 

@@ -29,8 +29,18 @@ class ShareConsumers(unittest.TestCase):
         self.cluster.create_topic(topic, 1, 3)
         settings["share_auto_offset_reset"] = "earliest"
         reported = ",".join(f"{name.replace('_', '.')}={value}" for name, value in settings.items())
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type", "groups",
-            "--entity-name", group, "--add-config", reported)
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--entity-type",
+            "groups",
+            "--entity-name",
+            group,
+            "--add-config",
+            reported,
+        )
         command = java_client.command(os.path.join(HERE, "Programs", "java"), "ShareConsumers")
         return topic, [*command, scenario, self.cluster.bootstrap, topic, group, *arguments]
 
@@ -63,8 +73,16 @@ class ShareConsumers(unittest.TestCase):
         worker = subprocess.Popen(command, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.addCleanup(worker.kill)
         writer = subprocess.Popen(
-            [*java_client.command(os.path.join(HERE, "Programs", "java"), "Main"), "produce",
-             self.cluster.bootstrap, topic, str(count)], text=True, stdout=subprocess.DEVNULL)
+            [
+                *java_client.command(os.path.join(HERE, "Programs", "java"), "Main"),
+                "produce",
+                self.cluster.bootstrap,
+                topic,
+                str(count),
+            ],
+            text=True,
+            stdout=subprocess.DEVNULL,
+        )
         self.addCleanup(writer.kill)
         self.assertEqual(worker.stdout.readline(), "READY\n")
         for _ in range(2):

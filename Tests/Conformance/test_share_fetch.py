@@ -37,10 +37,21 @@ class IsolatedLeader(unittest.TestCase):
         while errors != [NOT_LEADER]:
             self.assertLess(time.monotonic(), deadline, errors)
             response = link.ask(
-                "ShareFetch", 2, GroupId="g", MemberId="one", ShareSessionEpoch=0, MaxWaitMs=200, MinBytes=1,
-                MaxBytes=1 << 20, MaxRecords=100, BatchSize=100, ShareAcquireMode=0, IsRenewAck=False,
+                "ShareFetch",
+                2,
+                GroupId="g",
+                MemberId="one",
+                ShareSessionEpoch=0,
+                MaxWaitMs=200,
+                MinBytes=1,
+                MaxBytes=1 << 20,
+                MaxRecords=100,
+                BatchSize=100,
+                ShareAcquireMode=0,
+                IsRenewAck=False,
                 Topics=[{"TopicId": topic, "Partitions": [{"PartitionIndex": 0, "AcknowledgementBatches": []}]}],
-                ForgottenTopicsData=[])
+                ForgottenTopicsData=[],
+            )
             errors = [part["ErrorCode"] for entry in response["Responses"] for part in entry["Partitions"]]
 
 
@@ -48,10 +59,13 @@ class ShareFetch(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(
-            1, group_share_max_share_sessions=2, share_coordinator_state_topic_replication_factor=1,
+            1,
+            group_share_max_share_sessions=2,
+            share_coordinator_state_topic_replication_factor=1,
             share_coordinator_state_topic_min_isr=1,
             authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            allow_everyone_if_no_acl_found="true")
+            allow_everyone_if_no_acl_found="true",
+        )
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
 
@@ -77,8 +91,16 @@ class ShareFetch(unittest.TestCase):
             # The first FindCoordinator request creates the share state topic.
             self.link.ask("FindCoordinator", 6, KeyType=2, CoordinatorKeys=[f"{self.name}:{text}:0"])
             response = self.link.ask(
-                "InitializeShareGroupState", 0, GroupId=self.name, Topics=[{"TopicId": self.topic, "Partitions": [
-                    {"Partition": n, "StateEpoch": epoch, "StartOffset": start} for n in partitions]}])
+                "InitializeShareGroupState",
+                0,
+                GroupId=self.name,
+                Topics=[
+                    {
+                        "TopicId": self.topic,
+                        "Partitions": [{"Partition": n, "StateEpoch": epoch, "StartOffset": start} for n in partitions],
+                    }
+                ],
+            )
             errors = {part["ErrorCode"] for part in response["Results"][0]["Partitions"]}
 
     def write(self, *values):
@@ -87,26 +109,53 @@ class ShareFetch(unittest.TestCase):
     def fetch(self, member, epoch, output=None, link=None, partitions=(0, 1, 2), topic=None, **more):
         """Sends ShareFetch. `output` maps partitions to acknowledgement batches: (first offset, last offset, types)."""
         output = output or {}
-        named = [{"PartitionIndex": n, "AcknowledgementBatches": self.batches(output.get(n, []))}
-                 for n in (partitions if epoch == 0 else output)]
+        named = [
+            {"PartitionIndex": n, "AcknowledgementBatches": self.batches(output.get(n, []))}
+            for n in (partitions if epoch == 0 else output)
+        ]
         fields = {
-            "GroupId": self.name, "MemberId": member, "ShareSessionEpoch": epoch, "MaxWaitMs": 0, "MinBytes": 1,
-            "MaxBytes": 1 << 20, "MaxRecords": 100, "BatchSize": 100, "ShareAcquireMode": 0, "IsRenewAck": False,
+            "GroupId": self.name,
+            "MemberId": member,
+            "ShareSessionEpoch": epoch,
+            "MaxWaitMs": 0,
+            "MinBytes": 1,
+            "MaxBytes": 1 << 20,
+            "MaxRecords": 100,
+            "BatchSize": 100,
+            "ShareAcquireMode": 0,
+            "IsRenewAck": False,
             "Topics": [{"TopicId": topic or self.topic, "Partitions": named}] if named else [],
-            "ForgottenTopicsData": [], **more}
+            "ForgottenTopicsData": [],
+            **more,
+        }
         return (link or self.link).ask("ShareFetch", 2, **fields)
 
     def acknowledge(self, member, epoch, output, link=None, **more):
         response = (link or self.link).ask(
-            "ShareAcknowledge", 2, **{
-                "GroupId": self.name, "MemberId": member, "ShareSessionEpoch": epoch, "IsRenewAck": False,
-                "Topics": [{"TopicId": self.topic, "Partitions": [
-                    {"PartitionIndex": n, "AcknowledgementBatches": self.batches(some)}
-                    for n, some in output.items()]}], **more})
+            "ShareAcknowledge",
+            2,
+            **{
+                "GroupId": self.name,
+                "MemberId": member,
+                "ShareSessionEpoch": epoch,
+                "IsRenewAck": False,
+                "Topics": [
+                    {
+                        "TopicId": self.topic,
+                        "Partitions": [
+                            {"PartitionIndex": n, "AcknowledgementBatches": self.batches(some)}
+                            for n, some in output.items()
+                        ],
+                    }
+                ],
+                **more,
+            },
+        )
         if response["ErrorCode"]:
             return response["ErrorCode"]
-        return {part["PartitionIndex"]: part["ErrorCode"]
-                for topic in response["Responses"] for part in topic["Partitions"]}
+        return {
+            part["PartitionIndex"]: part["ErrorCode"] for topic in response["Responses"] for part in topic["Partitions"]
+        }
 
     @staticmethod
     def batches(some):
@@ -115,9 +164,14 @@ class ShareFetch(unittest.TestCase):
     def acquired_ranges(self, response):
         """Returns the acquired ranges of each partition as (first offset, last offset, delivery count)."""
         self.assertEqual(response["ErrorCode"], NONE)
-        return {part["PartitionIndex"]: [
-            (some["FirstOffset"], some["LastOffset"], some["DeliveryCount"]) for some in part["AcquiredRecords"]]
-            for topic in response["Responses"] for part in topic["Partitions"] if part["AcquiredRecords"]}
+        return {
+            part["PartitionIndex"]: [
+                (some["FirstOffset"], some["LastOffset"], some["DeliveryCount"]) for some in part["AcquiredRecords"]
+            ]
+            for topic in response["Responses"]
+            for part in topic["Partitions"]
+            if part["AcquiredRecords"]
+        }
 
     def all(self, member, count, link=None):
         """Opens a session and acquires `count` records. Returns the next session epoch and the acquired ranges."""
@@ -158,7 +212,8 @@ class ShareFetch(unittest.TestCase):
         self.assertEqual(self.fetch("one", 0, GroupId=None)["ErrorCode"], INVALID_REQUEST)
         self.assertEqual(self.fetch("one", 0, IsRenewAck=True)["ErrorCode"], INVALID_REQUEST)
         response = self.fetch(
-            "one", 0, partitions=[7], MaxRecords=-5, MaxBytes=-5, MinBytes=-5, BatchSize=-5, MaxWaitMs=-5)
+            "one", 0, partitions=[7], MaxRecords=-5, MaxBytes=-5, MinBytes=-5, BatchSize=-5, MaxWaitMs=-5
+        )
         self.assertEqual(response["Responses"][0]["Partitions"][0]["ErrorCode"], UNKNOWN_TOPIC)
         response = self.fetch("one", 0, topic=bytes(16))
         self.assertEqual(response["Responses"][0]["Partitions"][0]["ErrorCode"], UNKNOWN_TOPIC_ID)
@@ -166,16 +221,21 @@ class ShareFetch(unittest.TestCase):
         epoch, found = self.all("one", 4)
         partition, (some, *_) = next(iter(found.items()))
         for batch, error in [
-                ((some[0], some[1], []), INVALID_REQUEST), ((5, 4, [ACCEPT]), INVALID_REQUEST),
-                ((0, 1 << 62, [ACCEPT]), INVALID_REQUEST), ((-1, 0, [ACCEPT]), INVALID_REQUEST),
-                ((some[0], some[1], [9]), INVALID_REQUEST), ((some[0], some[1], [RENEW]), INVALID_REQUEST),
-                ((some[0], (1 << 63) - 1, [ACCEPT]), INVALID_REQUEST)]:
+            ((some[0], some[1], []), INVALID_REQUEST),
+            ((5, 4, [ACCEPT]), INVALID_REQUEST),
+            ((0, 1 << 62, [ACCEPT]), INVALID_REQUEST),
+            ((-1, 0, [ACCEPT]), INVALID_REQUEST),
+            ((some[0], some[1], [9]), INVALID_REQUEST),
+            ((some[0], some[1], [RENEW]), INVALID_REQUEST),
+            ((some[0], (1 << 63) - 1, [ACCEPT]), INVALID_REQUEST),
+        ]:
             with self.subTest(batch=batch):
                 self.assertEqual(self.acknowledge("one", epoch, {partition: [batch]}), {partition: error})
                 epoch += 1
         self.assertEqual(
             self.acknowledge("one", epoch, {partition: [(some[0], some[1], [RENEW])]}, IsRenewAck=True),
-            {partition: NONE})
+            {partition: NONE},
+        )
 
     def test_waiting_share_fetch_completes_when_a_record_arrives(self):
         self.fetch("one", 0)
@@ -211,10 +271,14 @@ class ShareFetch(unittest.TestCase):
         self.write("a", "b", "c")
         epoch, found = self.all("one", 3)
         output = {
-            partition: [(some[0], some[1], [RELEASE]) for some in records] for partition, records in found.items()}
+            partition: [(some[0], some[1], [RELEASE]) for some in records] for partition, records in found.items()
+        }
         response = self.fetch("one", epoch, output)
-        reported = {part["PartitionIndex"]: part["AcknowledgeErrorCode"]
-                for topic in response["Responses"] for part in topic["Partitions"]}
+        reported = {
+            part["PartitionIndex"]: part["AcknowledgeErrorCode"]
+            for topic in response["Responses"]
+            for part in topic["Partitions"]
+        }
         self.assertEqual(reported, {partition: NONE for partition in found})
         # Released records can be acquired again, even by the request that released them.
         again, deadline = self.acquired_ranges(response), time.monotonic() + 20
@@ -223,7 +287,8 @@ class ShareFetch(unittest.TestCase):
             epoch += 1
             again.update(self.acquired_ranges(self.fetch("one", epoch)))
         self.assertEqual(
-            again, {partition: [(*some[:2], 2) for some in records] for partition, records in found.items()})
+            again, {partition: [(*some[:2], 2) for some in records] for partition, records in found.items()}
+        )
         self.fetch("two", 0)
         response = self.fetch("two", 1, output)
         reported = {part["AcknowledgeErrorCode"] for topic in response["Responses"] for part in topic["Partitions"]}
@@ -248,14 +313,16 @@ class ShareFetch(unittest.TestCase):
         while starts != {0}:
             self.assertLess(time.monotonic(), deadline, starts)
             response = self.link.ask(
-                "ReadShareGroupStateSummary", 1, GroupId=self.name, Topics=[{"TopicId": self.topic, "Partitions": [
-                    {"Partition": n, "LeaderEpoch": -1} for n in range(3)]}])
+                "ReadShareGroupStateSummary",
+                1,
+                GroupId=self.name,
+                Topics=[{"TopicId": self.topic, "Partitions": [{"Partition": n, "LeaderEpoch": -1} for n in range(3)]}],
+            )
             starts = {part["StartOffset"] for part in response["Results"][0]["Partitions"]}
         self.write(*"abcdef")
         epoch, found = self.all("one", 6)
         partition, (some, *_) = next(iter(found.items()))
-        self.assertEqual(
-            self.acknowledge("one", epoch, {partition: [(some[0], some[0], [ACCEPT])]}), {partition: NONE})
+        self.assertEqual(self.acknowledge("one", epoch, {partition: [(some[0], some[0], [ACCEPT])]}), {partition: NONE})
         self.assertEqual(self.fetch("one", -1)["ErrorCode"], NONE)
         _, rest = self.all("two", 5)
         self.assertEqual(sum(last - first + 1 for some in rest.values() for first, last, _ in some), 5)
@@ -302,9 +369,10 @@ class ShareFetch(unittest.TestCase):
             response = self.fetch("one", epoch)
             errors = {part["ErrorCode"] for topic in response["Responses"] for part in topic["Partitions"]}
             epoch += 1
-        (partition, (some, *_)), = found.items()
+        ((partition, (some, *_)),) = found.items()
         self.assertEqual(
-            self.acknowledge("one", epoch, {partition: [(some[0], some[1], [ACCEPT])]}), {partition: UNKNOWN_TOPIC_ID})
+            self.acknowledge("one", epoch, {partition: [(some[0], some[1], [ACCEPT])]}), {partition: UNKNOWN_TOPIC_ID}
+        )
 
     def test_share_fetch_requires_topic_and_group_read_acls(self):
         self.assertEqual(self.fetch("one", 0)["ErrorCode"], NONE)
@@ -316,7 +384,8 @@ class ShareFetch(unittest.TestCase):
                 self.assertLess(time.monotonic(), deadline, errors)
                 response = self.fetch("one", 0)
                 errors = {response["ErrorCode"]} - {NONE} | {
-                    part["ErrorCode"] for topic in response["Responses"] for part in topic["Partitions"]}
+                    part["ErrorCode"] for topic in response["Responses"] for part in topic["Partitions"]
+                }
 
 
 if __name__ == "__main__":

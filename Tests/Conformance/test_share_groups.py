@@ -5,8 +5,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from raw_request_case import (  # noqa: E402
-    GROUP_DENIED, ANONYMOUS, NONE, NOT_FOUND, TOPIC_DENIED, UNSUPPORTED_VERSION, RawRequestCase)
+from raw_request_case import ANONYMOUS, GROUP_DENIED, NONE, NOT_FOUND, TOPIC_DENIED, UNSUPPORTED_VERSION, RawRequestCase  # noqa: E402
 
 
 class ShareGroups(RawRequestCase):
@@ -21,8 +20,14 @@ class ShareGroups(RawRequestCase):
         """Sends a heartbeat as the group's only member and returns the error code."""
         epoch = self.epoch if epoch is None else epoch
         response = self.ask(
-            "ShareGroupHeartbeat", 1, GroupId=self.name, MemberId="one", MemberEpoch=epoch, RackId=None,
-            SubscribedTopicNames=None if epoch else [self.name])
+            "ShareGroupHeartbeat",
+            1,
+            GroupId=self.name,
+            MemberId="one",
+            MemberEpoch=epoch,
+            RackId=None,
+            SubscribedTopicNames=None if epoch else [self.name],
+        )
         if response["ErrorCode"] == NONE:
             self.epoch, self.interval = response["MemberEpoch"], response["HeartbeatIntervalMs"]
             if response["Assignment"] is not None:
@@ -33,13 +38,11 @@ class ShareGroups(RawRequestCase):
         self.until(lambda: self.beat() == NONE and self.assigned == partitions, "the member has its partitions")
 
     def described(self):
-        group, = self.ask(
-            "ShareGroupDescribe", 1, GroupIds=[self.name], IncludeAuthorizedOperations=False)["Groups"]
+        (group,) = self.ask("ShareGroupDescribe", 1, GroupIds=[self.name], IncludeAuthorizedOperations=False)["Groups"]
         return group
 
     def offsets(self):
-        group, = self.ask(
-            "DescribeShareGroupOffsets", 1, Groups=[{"GroupId": self.name, "Topics": None}])["Groups"]
+        (group,) = self.ask("DescribeShareGroupOffsets", 1, Groups=[{"GroupId": self.name, "Topics": None}])["Groups"]
         return group
 
     def test_share_group_survives_coordinator_failover_and_a_full_cluster_restart(self):
@@ -69,8 +72,15 @@ class ShareGroups(RawRequestCase):
 
     def test_share_group_uses_its_group_level_heartbeat_interval(self):
         self.tool(
-            "configs", "--alter", "--entity-type", "groups", "--entity-name", self.name, "--add-config",
-            "share.heartbeat.interval.ms=7000")
+            "configs",
+            "--alter",
+            "--entity-type",
+            "groups",
+            "--entity-name",
+            self.name,
+            "--add-config",
+            "share.heartbeat.interval.ms=7000",
+        )
         self.join()
         self.until(lambda: self.beat() == NONE and self.interval == 7000, "the group has its own interval")
 
@@ -91,9 +101,10 @@ class ShareGroups(RawRequestCase):
         altered = self.ask("AlterShareGroupOffsets", 0, GroupId=self.name, Topics=[])
         self.assertEqual(altered["ErrorCode"], GROUP_DENIED)
         self.deny("Delete", "--group", self.name)
-        self.until(lambda: self.ask(
-            "DeleteShareGroupOffsets", 0, GroupId=self.name, Topics=[])["ErrorCode"] == GROUP_DENIED,
-                "offset deletion is denied")
+        self.until(
+            lambda: self.ask("DeleteShareGroupOffsets", 0, GroupId=self.name, Topics=[])["ErrorCode"] == GROUP_DENIED,
+            "offset deletion is denied",
+        )
 
     def test_share_group_apis_are_unsupported_when_share_version_is_0(self):
         self.tool("features", "downgrade", "--feature", "share.version=0")
@@ -111,4 +122,5 @@ class ShareGroups(RawRequestCase):
 
 if __name__ == "__main__":
     import unittest
+
     unittest.main(verbosity=2)

@@ -8,8 +8,8 @@ import time
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from group_case import GroupCase  # noqa: E402
 from cluster import run  # noqa: E402
+from group_case import GroupCase  # noqa: E402
 from wire import Connection  # noqa: E402
 
 NONE, UNKNOWN_TOPIC, LOADING, NOT_AVAILABLE, NOT_COORDINATOR = 0, 3, 14, 15, 16
@@ -24,7 +24,8 @@ class ShareState(GroupCase):
         "share_coordinator_state_topic_num_partitions": 3,
         "share_coordinator_state_topic_prune_interval_ms": 500,
         "share_coordinator_cold_partition_snapshot_interval_ms": 500,
-        "share_coordinator_snapshot_update_records_per_snapshot": 5}
+        "share_coordinator_snapshot_update_records_per_snapshot": 5,
+    }
 
     def setUp(self):
         self.name = self.id().split(".")[-1].replace("test_", "")
@@ -60,11 +61,16 @@ class ShareState(GroupCase):
             place = {"NodeId": at} if at else self.found(partition)
             if place["NodeId"] >= 0:
                 try:
-                    response = self.call(place["NodeId"], api, version, GroupId=GROUP, Topics=[
-                        {"TopicId": self.topic, "Partitions": [{"Partition": partition, **fields}]}])
-                    result, = response["Results"]
+                    response = self.call(
+                        place["NodeId"],
+                        api,
+                        version,
+                        GroupId=GROUP,
+                        Topics=[{"TopicId": self.topic, "Partitions": [{"Partition": partition, **fields}]}],
+                    )
+                    (result,) = response["Results"]
                     self.assertEqual(result["TopicId"], self.topic)
-                    result, = result["Partitions"]
+                    (result,) = result["Partitions"]
                     self.assertEqual(result["Partition"], partition)
                     # A broker may receive the topic's metadata later than the broker that created the topic.
                     if at or result["ErrorCode"] not in (*RETRIABLE_ERRORS, UNKNOWN_TOPIC):
@@ -80,20 +86,30 @@ class ShareState(GroupCase):
 
     def read(self, leader, partition=0):
         result = self.ask("ReadShareGroupState", partition, LeaderEpoch=leader)
-        batches = [tuple(batch[name] for name in ("FirstOffset", "LastOffset", "DeliveryState", "DeliveryCount"))
-                   for batch in result["StateBatches"]]
+        batches = [
+            tuple(batch[name] for name in ("FirstOffset", "LastOffset", "DeliveryState", "DeliveryCount"))
+            for batch in result["StateBatches"]
+        ]
         return result["ErrorCode"], result["StateEpoch"], result["StartOffset"], batches
 
     def write(self, leader, start, *batches, partition=0, epoch=1, complete=0):
         names = ("FirstOffset", "LastOffset", "DeliveryState", "DeliveryCount")
         return self.ask(
-            "WriteShareGroupState", partition, 1, StateEpoch=epoch, LeaderEpoch=leader, StartOffset=start,
-            DeliveryCompleteCount=complete, StateBatches=[dict(zip(names, batch)) for batch in batches])["ErrorCode"]
+            "WriteShareGroupState",
+            partition,
+            1,
+            StateEpoch=epoch,
+            LeaderEpoch=leader,
+            StartOffset=start,
+            DeliveryCompleteCount=complete,
+            StateBatches=[dict(zip(names, batch)) for batch in batches],
+        )["ErrorCode"]
 
     def summary(self, partition=0):
         result = self.ask("ReadShareGroupStateSummary", partition, 1, LeaderEpoch=-1)
-        return tuple(result[name] for name in (
-            "ErrorCode", "StateEpoch", "LeaderEpoch", "StartOffset", "DeliveryCompleteCount"))
+        return tuple(
+            result[name] for name in ("ErrorCode", "StateEpoch", "LeaderEpoch", "StartOffset", "DeliveryCompleteCount")
+        )
 
     def test_share_partition_state_survives_coordinator_failover(self):
         self.assertEqual(self.read(1), (INVALID_REQUEST, 0, 0, []))
@@ -144,15 +160,22 @@ class ShareState(GroupCase):
     def dump(self):
         """Returns the `dump-log` output for the share state records on node 1."""
         data = self.cluster.nodes[1].properties["log.dirs"]
-        files = [os.path.join(data, f"{STATE_TOPIC}-{n}", name) for n in range(3)
-                 for name in sorted(os.listdir(os.path.join(data, f"{STATE_TOPIC}-{n}"))) if name.endswith(".log")]
+        files = [
+            os.path.join(data, f"{STATE_TOPIC}-{n}", name)
+            for n in range(3)
+            for name in sorted(os.listdir(os.path.join(data, f"{STATE_TOPIC}-{n}")))
+            if name.endswith(".log")
+        ]
         return run("dump-log", "--share-group-state-decoder", "--files", ",".join(files)).stdout
 
     def states(self):
         """Returns the number of share partitions for which the coordinators hold state."""
         return sum(
-            float(line.split()[-1]) for node in self.cluster.nodes.values()
-            for line in node.metrics().splitlines() if line.startswith("martlet_share_states"))
+            float(line.split()[-1])
+            for node in self.cluster.nodes.values()
+            for line in node.metrics().splitlines()
+            if line.startswith("martlet_share_states")
+        )
 
     def test_find_coordinator_accepts_only_valid_share_partition_keys(self):
         self.assertEqual(self.found(0, key="group")["ErrorCode"], INVALID_REQUEST)
@@ -160,7 +183,6 @@ class ShareState(GroupCase):
         self.assertEqual(self.found(0, kind=3)["ErrorCode"], INVALID_REQUEST)
         places = {self.found(0, node)["NodeId"] for node in self.cluster.nodes}
         self.assertEqual(len(places), 1)
-        response = self.ask(
-            "InitializeShareGroupState", 7, at=self.found(7)["NodeId"], StateEpoch=1, StartOffset=0)
+        response = self.ask("InitializeShareGroupState", 7, at=self.found(7)["NodeId"], StateEpoch=1, StartOffset=0)
         self.assertEqual(response["ErrorCode"], UNKNOWN_TOPIC)
         self.assertEqual(self.ask("DeleteShareGroupState", 7)["ErrorCode"], NONE)

@@ -23,8 +23,12 @@ class SingleNode(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(
-            1, share_coordinator_state_topic_replication_factor=1, share_coordinator_state_topic_min_isr=1,
-            share_coordinator_state_topic_num_partitions=2, offsets_topic_num_partitions=2)
+            1,
+            share_coordinator_state_topic_replication_factor=1,
+            share_coordinator_state_topic_min_isr=1,
+            share_coordinator_state_topic_num_partitions=2,
+            offsets_topic_num_partitions=2,
+        )
         cls.addClassCleanup(cls.cluster.stop)
         node = cls.cluster.nodes[1]
         node.prefix = ["env", "MARTLET_PROCESSORS=3"]
@@ -53,32 +57,65 @@ class SingleNode(unittest.TestCase):
 
     def produce(self, partition=0, count=1):
         """Writes with acks=1 and returns the offset after the batch."""
+
         def attempt():
-            response = self.connection.ask("Produce", 9, Acks=1, TimeoutMs=30_000, TopicData=[{
-                "Name": self.topic, "PartitionData": [{"Index": partition, "Records": batch(RECORD * count, count)}]}])
+            response = self.connection.ask(
+                "Produce",
+                9,
+                Acks=1,
+                TimeoutMs=30_000,
+                TopicData=[
+                    {
+                        "Name": self.topic,
+                        "PartitionData": [{"Index": partition, "Records": batch(RECORD * count, count)}],
+                    }
+                ],
+            )
             result = response["Responses"][0]["PartitionResponses"][0]
             # On a busy machine the broker's lease can lapse, which is NOT_LEADER_OR_FOLLOWER.
             self.assertIn(result["ErrorCode"], (NONE, 6))
             return result["ErrorCode"] == NONE and result["BaseOffset"] + count
+
         return self.eventually(attempt)
 
     def latest(self, partition=0, connection=None):
-        response = (connection or self.connection).ask("ListOffsets", 7, ReplicaId=-1, Topics=[{
-            "Name": self.topic, "Partitions": [{"PartitionIndex": partition, "Timestamp": -1}]}])
+        response = (connection or self.connection).ask(
+            "ListOffsets",
+            7,
+            ReplicaId=-1,
+            Topics=[{"Name": self.topic, "Partitions": [{"PartitionIndex": partition, "Timestamp": -1}]}],
+        )
         return response["Topics"][0]["Partitions"][0]["Offset"]
 
     def fetch(self, connection, offsets, session=0, epoch=-1, wait=0):
         partitions = [
             {"Partition": number, "FetchOffset": offset, "PartitionMaxBytes": 1 << 20}
-            for number, offset in offsets.items()]
+            for number, offset in offsets.items()
+        ]
         return connection.ask(
-            "Fetch", 12, MaxWaitMs=wait, MinBytes=1, SessionId=session, SessionEpoch=epoch,
-            Topics=[{"Topic": self.topic, "Partitions": partitions}] if partitions else [])
+            "Fetch",
+            12,
+            MaxWaitMs=wait,
+            MinBytes=1,
+            SessionId=session,
+            SessionEpoch=epoch,
+            Topics=[{"Topic": self.topic, "Partitions": partitions}] if partitions else [],
+        )
 
     def test_librdkafka_share_consumer_receives_records(self):
         self.create()
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type", "groups",
-            "--entity-name", "workers", "--add-config", "share.auto.offset.reset=earliest")
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--entity-type",
+            "groups",
+            "--entity-name",
+            "workers",
+            "--add-config",
+            "share.auto.offset.reset=earliest",
+        )
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap})
         values = [b"one", b"two", b"three"]
         for value in values:
@@ -103,8 +140,12 @@ class SingleNode(unittest.TestCase):
             self.assertEqual(fetched["HighWatermark"], after)
             self.assertEqual(len(fetched["Records"]), (after - end + 1) * len(batch(RECORD, 1)))
             end = self.produce(partition)
-            deleted = reader.ask("DeleteRecords", 2, TimeoutMs=30_000, Topics=[{
-                "Name": self.topic, "Partitions": [{"PartitionIndex": partition, "Offset": end}]}])
+            deleted = reader.ask(
+                "DeleteRecords",
+                2,
+                TimeoutMs=30_000,
+                Topics=[{"Name": self.topic, "Partitions": [{"PartitionIndex": partition, "Offset": end}]}],
+            )
             result = deleted["Topics"][0]["Partitions"][0]
             self.assertEqual((result["ErrorCode"], result["LowWatermark"]), (NONE, end))
 
@@ -120,8 +161,12 @@ class SingleNode(unittest.TestCase):
                 response = self.fetch(connection, changed_offsets, session, epoch, wait=8000)
                 self.assertEqual((response["ErrorCode"], response["SessionId"]), (NONE, session))
                 self.assertEqual(
-                    [(part["PartitionIndex"], part["HighWatermark"]) for part in response["Responses"][0]["Partitions"]],
-                    [(epoch % 3, end)])
+                    [
+                        (part["PartitionIndex"], part["HighWatermark"])
+                        for part in response["Responses"][0]["Partitions"]
+                    ],
+                    [(epoch % 3, end)],
+                )
                 changed_offsets = {epoch % 3: end}
             self.assertEqual(self.fetch(closer, {}, session, -1)["ErrorCode"], NONE)
             self.eventually(lambda: self.fetch(opener, {}, session, 99)["ErrorCode"] == SESSION_NOT_FOUND)
@@ -142,12 +187,13 @@ class SingleNode(unittest.TestCase):
         self.create()
         self.assertEqual(self.produce(count=3), 3)
         stored = self.fetch(self.connection, {0: 0})["Responses"][0]["Partitions"][0]["Records"]
-        self.assertEqual(list(stored[61 + 3::len(RECORD)]), [0, 2, 4], "the deltas 0, 1, 2 as varints")
+        self.assertEqual(list(stored[61 + 3 :: len(RECORD)]), [0, 2, 4], "the deltas 0, 1, 2 as varints")
 
     def test_metadata_request_that_auto_creates_a_topic_returns_unknown_topic(self):
         def error(creates):
             response = self.connection.ask(
-                "Metadata", 12, Topics=[{"Name": self.topic}], AllowAutoTopicCreation=creates)
+                "Metadata", 12, Topics=[{"Name": self.topic}], AllowAutoTopicCreation=creates
+            )
             return response["Topics"][0]["ErrorCode"]
 
         self.assertEqual(error(True), UNKNOWN_TOPIC)
@@ -155,13 +201,25 @@ class SingleNode(unittest.TestCase):
 
     def test_broker_configs_are_altered_and_described_as_in_kafka(self):
         def alter(name, value):
-            return self.connection.ask("IncrementalAlterConfigs", 1, Resources=[{
-                "ResourceType": BROKER, "ResourceName": "1",
-                "Configs": [{"Name": name, "ConfigOperation": SET, "Value": value}]}])["Responses"][0]["ErrorCode"]
+            return self.connection.ask(
+                "IncrementalAlterConfigs",
+                1,
+                Resources=[
+                    {
+                        "ResourceType": BROKER,
+                        "ResourceName": "1",
+                        "Configs": [{"Name": name, "ConfigOperation": SET, "Value": value}],
+                    }
+                ],
+            )["Responses"][0]["ErrorCode"]
 
         def described():
-            response = self.connection.ask("DescribeConfigs", 4, IncludeSynonyms=True, Resources=[{
-                "ResourceType": BROKER, "ResourceName": "1", "ConfigurationKeys": []}])
+            response = self.connection.ask(
+                "DescribeConfigs",
+                4,
+                IncludeSynonyms=True,
+                Resources=[{"ResourceType": BROKER, "ResourceName": "1", "ConfigurationKeys": []}],
+            )
             return {entry["Name"]: entry for entry in response["Results"][0]["Configs"]}
 
         self.assertEqual(alter("log.retention.ms", "soon"), INVALID_REQUEST)
@@ -173,9 +231,23 @@ class SingleNode(unittest.TestCase):
 
     def test_a_dynamic_connection_limit_applies_to_new_connections(self):
         def limit(count):
-            self.connection.ask("IncrementalAlterConfigs", 1, Resources=[{
-                "ResourceType": BROKER, "ResourceName": "", "Configs": [{
-                    "Name": "max.connections.per.ip.overrides", "ConfigOperation": SET, "Value": f"127.0.0.9:{count}"}]}])
+            self.connection.ask(
+                "IncrementalAlterConfigs",
+                1,
+                Resources=[
+                    {
+                        "ResourceType": BROKER,
+                        "ResourceName": "",
+                        "Configs": [
+                            {
+                                "Name": "max.connections.per.ip.overrides",
+                                "ConfigOperation": SET,
+                                "Value": f"127.0.0.9:{count}",
+                            }
+                        ],
+                    }
+                ],
+            )
 
         def is_accepted():
             connection = Connection(self.cluster.bootstrap, source="127.0.0.9")
@@ -194,13 +266,19 @@ class SingleNode(unittest.TestCase):
 
     def test_a_new_replica_is_created_in_the_log_directory_that_was_requested_in_advance(self):
         path = os.path.join(self.cluster.nodes[1].directory, "other")
-        self.connection.ask("AlterReplicaLogDirs", 2, Dirs=[{
-            "Path": path, "Topics": [{"Name": self.topic, "Partitions": list(range(6))}]}])
+        self.connection.ask(
+            "AlterReplicaLogDirs",
+            2,
+            Dirs=[{"Path": path, "Topics": [{"Name": self.topic, "Partitions": list(range(6))}]}],
+        )
         self.create(6)
-        response = self.connection.ask("DescribeLogDirs", 2, Topics=[{"Topic": self.topic, "Partitions": list(range(6))}])
+        response = self.connection.ask(
+            "DescribeLogDirs", 2, Topics=[{"Topic": self.topic, "Partitions": list(range(6))}]
+        )
         counts = {
             result["LogDir"]: sum(len(topic["Partitions"]) for topic in result["Topics"])
-            for result in response["Results"]}
+            for result in response["Results"]
+        }
         self.assertEqual(counts[path], 6)
 
 

@@ -10,21 +10,39 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 sys.path.insert(0, os.path.dirname(__file__))
 
 from raw_request_case import (  # noqa: E402
-    GROUP_DENIED, ANONYMOUS, NONE, NOT_FOUND, TOPIC_DENIED, UNSUPPORTED_VERSION, RawRequestCase, run)
+    ANONYMOUS,
+    GROUP_DENIED,
+    NONE,
+    NOT_FOUND,
+    TOPIC_DENIED,
+    UNSUPPORTED_VERSION,
+    RawRequestCase,
+    run,
+)
 
 INVALID_TOPOLOGY = 130
 MISSING_INTERNAL_TOPICS = 3
 
 
 def topic(name, **configs):
-    return {"Name": name, "Partitions": 0, "ReplicationFactor": 0,
-            "TopicConfigs": [{"Key": k.replace("_", "."), "Value": v} for k, v in configs.items()]}
+    return {
+        "Name": name,
+        "Partitions": 0,
+        "ReplicationFactor": 0,
+        "TopicConfigs": [{"Key": k.replace("_", "."), "Value": v} for k, v in configs.items()],
+    }
 
 
 def part(number, sources=(), sinks=(), repartitions=(), changelogs=()):
-    return {"SubtopologyId": str(number), "SourceTopics": list(sources), "SourceTopicRegex": [],
-            "StateChangelogTopics": list(changelogs), "RepartitionSinkTopics": list(sinks),
-            "RepartitionSourceTopics": list(repartitions), "CopartitionGroups": []}
+    return {
+        "SubtopologyId": str(number),
+        "SourceTopics": list(sources),
+        "SourceTopicRegex": [],
+        "StateChangelogTopics": list(changelogs),
+        "RepartitionSinkTopics": list(sinks),
+        "RepartitionSourceTopics": list(repartitions),
+        "CopartitionGroups": [],
+    }
 
 
 class StreamsGroups(RawRequestCase):
@@ -40,35 +58,58 @@ class StreamsGroups(RawRequestCase):
 
     def topology(self):
         """Returns a topology that reads the topic, repartitions it by another key and counts the records."""
-        return {"Epoch": 0, "Subtopologies": [
-            part(0, sources=[self.name], sinks=[self.repartition]),
-            part(1, repartitions=[topic(self.repartition)],
-                 changelogs=[topic(self.changelog, cleanup_policy="compact")])]}
+        return {
+            "Epoch": 0,
+            "Subtopologies": [
+                part(0, sources=[self.name], sinks=[self.repartition]),
+                part(
+                    1,
+                    repartitions=[topic(self.repartition)],
+                    changelogs=[topic(self.changelog, cleanup_policy="compact")],
+                ),
+            ],
+        }
 
     def beat(self, epoch=None, topology=None):
         """Sends a heartbeat as the group's only member and returns the error code."""
         epoch = self.epoch if epoch is None else epoch
         joins = epoch == 0
         response = self.ask(
-            "StreamsGroupHeartbeat", 0, GroupId=self.name, MemberId="one", MemberEpoch=epoch,
-            EndpointInformationEpoch=-1, InstanceId=None, RackId=None, RebalanceTimeoutMs=60000 if joins else -1,
+            "StreamsGroupHeartbeat",
+            0,
+            GroupId=self.name,
+            MemberId="one",
+            MemberEpoch=epoch,
+            EndpointInformationEpoch=-1,
+            InstanceId=None,
+            RackId=None,
+            RebalanceTimeoutMs=60000 if joins else -1,
             Topology=(topology or self.topology()) if joins else None,
-            ActiveTasks=[] if joins else None, StandbyTasks=[] if joins else None, WarmupTasks=[] if joins else None,
-            ProcessId="process" if joins else None, UserEndpoint={"Host": "here", "Port": 1} if joins else None,
-            ClientTags=[] if joins else None, TaskOffsets=None, TaskEndOffsets=None, ShutdownApplication=False)
+            ActiveTasks=[] if joins else None,
+            StandbyTasks=[] if joins else None,
+            WarmupTasks=[] if joins else None,
+            ProcessId="process" if joins else None,
+            UserEndpoint={"Host": "here", "Port": 1} if joins else None,
+            ClientTags=[] if joins else None,
+            TaskOffsets=None,
+            TaskEndOffsets=None,
+            ShutdownApplication=False,
+        )
         if response["ErrorCode"] == NONE:
             self.epoch, self.status = response["MemberEpoch"], response["Status"]
             if response["ActiveTasks"] is not None:
                 self.tasks = [
-                    f"{ids['SubtopologyId']}_{n}" for ids in response["ActiveTasks"] for n in ids["Partitions"]]
+                    f"{ids['SubtopologyId']}_{n}" for ids in response["ActiveTasks"] for n in ids["Partitions"]
+                ]
         return response["ErrorCode"]
 
     def join(self, count=8):
         self.until(lambda: self.beat() == NONE and len(self.tasks) == count, "the member has its tasks")
 
     def described(self):
-        group, = self.ask(
-            "StreamsGroupDescribe", 0, GroupIds=[self.name], IncludeAuthorizedOperations=False)["Groups"]
+        (group,) = self.ask("StreamsGroupDescribe", 0, GroupIds=[self.name], IncludeAuthorizedOperations=False)[
+            "Groups"
+        ]
         return group
 
     def test_streams_group_auto_creates_its_internal_topics(self):
@@ -81,7 +122,7 @@ class StreamsGroups(RawRequestCase):
         self.assertIn("cleanup.policy=compact", shown)
         group = self.described()
         self.assertEqual(group["GroupState"], "Stable")
-        member, = group["Members"]
+        (member,) = group["Members"]
         self.assertEqual((member["MemberId"], member["ProcessId"]), ("one", "process"))
         self.assertEqual(len(member["Assignment"]["ActiveTasks"]), 2)
         counted = group["Topology"]["Subtopologies"][1]
@@ -99,8 +140,9 @@ class StreamsGroups(RawRequestCase):
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap})
         producer.produce(self.name, b"unread", partition=0)
         self.assertEqual(producer.flush(60), 0)
-        done = run("explain", "group", self.name, "--observe", "1", "--bootstrap-server", self.cluster.bootstrap,
-                   check=False)
+        done = run(
+            "explain", "group", self.name, "--observe", "1", "--bootstrap-server", self.cluster.bootstrap, check=False
+        )
         self.assertRegex(done.stdout, r"is lagging. Member one \(client .*\) has committed no progress.")
         self.assertIn("streams group: Stable, 1 member", done.stdout)
 
@@ -119,8 +161,12 @@ class StreamsGroups(RawRequestCase):
 
         def kinds():
             dumped = run("dump-log", "--offsets-decoder", "--files", ",".join(files)).stdout
-            return {int(kind) for kind, group in re.findall(
-                r'key: {"type":"(\d+)","data":{"groupId":"([^"]+)"', dumped) if group == self.name}
+            return {
+                int(kind)
+                for kind, group in re.findall(r'key: {"type":"(\d+)","data":{"groupId":"([^"]+)"', dumped)
+                if group == self.name
+            }
+
         self.until(lambda: kinds() == {17, 19, 20, 21, 22, 23}, "a follower has all kinds of records")
 
     def test_streams_group_gets_new_tasks_when_source_partitions_are_added(self):
@@ -142,8 +188,10 @@ class StreamsGroups(RawRequestCase):
         # Once a resource has an ACL, every access that no ACL allows is denied. The nodes still need ClusterAction.
         self.allow("--cluster", "Alter", "AlterConfigs", "ClusterAction")
         self.allow("--topic", "Describe", name=self.changelog)
-        self.until(lambda: self.beat(0) == NONE and "Unauthorized to CREATE" in self.status[0]["StatusDetail"],
-                   "topic creation is denied")
+        self.until(
+            lambda: self.beat(0) == NONE and "Unauthorized to CREATE" in self.status[0]["StatusDetail"],
+            "topic creation is denied",
+        )
         self.assertNotIn(self.repartition, self.tool("topics", "--list").stdout)
         self.deny("Describe", "--topic", self.name)
         self.until(lambda: self.beat(0) == TOPIC_DENIED, "the topic is hidden")
@@ -154,9 +202,11 @@ class StreamsGroups(RawRequestCase):
     def test_streams_group_heartbeat_rejects_an_invalid_topology(self):
         for wrong in ("__consumer_offsets", "a/b"):
             self.assertEqual(
-                self.beat(topology={"Epoch": 0, "Subtopologies": [part(0, sources=[wrong])]}), INVALID_TOPOLOGY)
-        lost = part(0, sources=[self.name]) | {"CopartitionGroups": [
-            {"SourceTopics": [0, 7], "SourceTopicRegex": [], "RepartitionSourceTopics": []}]}
+                self.beat(topology={"Epoch": 0, "Subtopologies": [part(0, sources=[wrong])]}), INVALID_TOPOLOGY
+            )
+        lost = part(0, sources=[self.name]) | {
+            "CopartitionGroups": [{"SourceTopics": [0, 7], "SourceTopicRegex": [], "RepartitionSourceTopics": []}]
+        }
         self.assertEqual(self.beat(topology={"Epoch": 0, "Subtopologies": [lost]}), INVALID_TOPOLOGY)
         self.assertEqual(self.described()["ErrorCode"], NOT_FOUND)
 

@@ -32,8 +32,12 @@ class Member:
         # The latest group status and the latest partition counts by host that the member received.
         self.status, self.hosts = "", ""
         self.process = subprocess.Popen(
-            [*java_client.command(PROGRAMS, "StreamsMember"), *place, name, *mode], text=True,
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            [*java_client.command(PROGRAMS, "StreamsMember"), *place, name, *mode],
+            text=True,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+        )
         self.reader = threading.Thread(target=self.read, args=[test.changed])
         self.reader.start()
         for cleanup in (self.process.stderr.close, self.reader.join, self.process.wait, self.process.kill):
@@ -72,10 +76,15 @@ class StreamsMembers(unittest.TestCase):
             raise unittest.SkipTest(reason)
         # A short session timeout lets the coordinator detect a killed member quickly.
         cls.cluster = Cluster(
-            3, group_streams_min_session_timeout_ms=3000, group_streams_session_timeout_ms=3000,
-            group_streams_min_heartbeat_interval_ms=500, group_streams_heartbeat_interval_ms=500,
-            group_streams_initial_rebalance_delay_ms=500, group_streams_num_standby_replicas=1,
-            transaction_abort_timed_out_transaction_cleanup_interval_ms=500)
+            3,
+            group_streams_min_session_timeout_ms=3000,
+            group_streams_session_timeout_ms=3000,
+            group_streams_min_heartbeat_interval_ms=500,
+            group_streams_heartbeat_interval_ms=500,
+            group_streams_initial_rebalance_delay_ms=500,
+            group_streams_num_standby_replicas=1,
+            transaction_abort_timed_out_transaction_cleanup_interval_ms=500,
+        )
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
 
@@ -96,24 +105,50 @@ class StreamsMembers(unittest.TestCase):
 
     def wait_for_tasks(self, *members):
         """Waits until each task is active on one member. With several members, stateful tasks also need a standby."""
+
         def shared():
             active = sorted(task for member in members for task in member.active)
             standby = sorted(task for member in members for task in member.standby)
-            return (active == sorted(INPUT | COUNTS) and standby == (sorted(COUNTS) if len(members) > 1 else [])
-                    and not any(member.active & member.standby for member in members))
+            return (
+                active == sorted(INPUT | COUNTS)
+                and standby == (sorted(COUNTS) if len(members) > 1 else [])
+                and not any(member.active & member.standby for member in members)
+            )
+
         self.wait(shared, members)
 
     def write(self, first, count):
-        run("verifiable-producer", "--bootstrap-server", self.cluster.bootstrap, "--topic", self.input,
-            "--max-messages", str(count), "--value-prefix", str(first), "--repeating-keys", "50")
+        run(
+            "verifiable-producer",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--topic",
+            self.input,
+            "--max-messages",
+            str(count),
+            "--value-prefix",
+            str(first),
+            "--repeating-keys",
+            "50",
+        )
 
     def wait_for_words(self, wanted, *members):
         self.wait(lambda: set().union(*(member.counted for member in members)) == wanted, members)
 
     def administration(self, part):
         done = subprocess.run(
-            [*java_client.command(PROGRAMS, "StreamsAdministration"), part, self.cluster.bootstrap, self.group,
-             self.input, self.table], capture_output=True, text=True, timeout=120)
+            [
+                *java_client.command(PROGRAMS, "StreamsAdministration"),
+                part,
+                self.cluster.bootstrap,
+                self.group,
+                self.input,
+                self.table,
+            ],
+            capture_output=True,
+            text=True,
+            timeout=120,
+        )
         self.assertEqual(done.returncode, 0, done.stderr[-3000:])
 
     def test_streams_tasks_are_reassigned_without_data_loss_when_a_member_is_killed(self):
@@ -162,20 +197,31 @@ class StreamsMembers(unittest.TestCase):
         self.wait_for_tasks(members[1])
         self.wait_for_words(words, *members)
         # The killed member's open transaction is aborted long before the consumer times out.
-        read = run("console-consumer", "--bootstrap-server", self.cluster.bootstrap, "--topic",
-                   f"{self.group}-words-repartition", "--from-beginning", "--isolation-level", "read_committed",
-                   "--timeout-ms", "10000").stdout.split()
+        read = run(
+            "console-consumer",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--topic",
+            f"{self.group}-words-repartition",
+            "--from-beginning",
+            "--isolation-level",
+            "read_committed",
+            "--timeout-ms",
+            "10000",
+        ).stdout.split()
         self.assertEqual(sorted(read), sorted(words))
 
     def test_streams_members_receive_endpoint_metadata_and_shutdown_requests(self):
         members = [self.member(f"zone-{n}") for n in range(2)]
         self.wait_for_tasks(*members)
+
         # The counting tasks read three repartition and three table partitions, and also have standbys. The input adds
         # four partitions, which gives ten active and six standby partitions.
         def known(member):
             reported = dict(word.split("=") for word in member.hosts.split())
             counts = [int(n) for word in reported.values() for n in word.split("+")]
             return set(reported) == {"zone-0", "zone-1"} and sum(counts[::2]) == 10 and sum(counts[1::2]) == 6
+
         self.wait(lambda: all(known(member) for member in members), members)
         members[0].process.stdin.write("end\n")
         members[0].process.stdin.flush()
@@ -193,16 +239,17 @@ class StreamsMembers(unittest.TestCase):
         return run("streams-groups", "--bootstrap-server", self.cluster.bootstrap, *arguments, check=check)
 
     def described(self, *arguments):
-        return [line.split() for line in self.tool(
-            "--describe", "--group", self.group, *arguments).stdout.splitlines()]
+        return [line.split() for line in self.tool("--describe", "--group", self.group, *arguments).stdout.splitlines()]
 
     def test_streams_groups_tool_describes_resets_and_deletes_groups(self):
         self.write(1, 100)
         member = self.member("zone-a")
         self.wait_for_tasks(member)
         self.wait_for_words({f"1.{n}" for n in range(100)}, member)
-        self.assertIn([self.group, "Stable"],
-                      [line.split() for line in self.tool("--list", "--state", "stable").stdout.splitlines()])
+        self.assertIn(
+            [self.group, "Stable"],
+            [line.split() for line in self.tool("--list", "--state", "stable").stdout.splitlines()],
+        )
         header, row = self.described("--members")
         self.assertEqual(header, ["GROUP", "MEMBER", "PROCESS", "CLIENT-ID", "ASSIGNMENTS"])
         self.assertEqual(row[3:], ["zone-a", "ACTIVE:", "0:[0,1,2,3];", "1:[0,1,2];"])
@@ -212,21 +259,28 @@ class StreamsMembers(unittest.TestCase):
         self.assertEqual(document(self.tool(*describe, "--state"))["groups"][0]["state"], "Stable")
         self.assertEqual(
             document(self.tool(*describe, "--members"))["groups"][0]["members"][0]["assignment"]["activeTasks"],
-            [{"subtopologyId": "0", "partitions": [0, 1, 2, 3]}, {"subtopologyId": "1", "partitions": [0, 1, 2]}])
+            [{"subtopologyId": "0", "partitions": [0, 1, 2, 3]}, {"subtopologyId": "1", "partitions": [0, 1, 2]}],
+        )
         offsets = document(self.tool(*describe))["groups"][0]["offsets"]
         self.assertEqual([row["partition"] for row in offsets if row["topic"] == self.input], [0, 1, 2, 3])
         rejected = self.tool("--delete", "--group", self.group, check=False)
         self.assertIn(f"Streams group '{self.group}' is not EMPTY.", rejected.stdout)
-        rejected = self.tool("--reset-offsets", "--group", self.group, "--to-earliest", "--all-input-topics",
-                            "--execute", check=False)
+        rejected = self.tool(
+            "--reset-offsets", "--group", self.group, "--to-earliest", "--all-input-topics", "--execute", check=False
+        )
         self.assertIn("is inactive, but the current state is Stable.", rejected.stdout)
         self.assertEqual(member.leave(), 0)
 
         def group_offsets():
             reported = self.described()
-            self.assertEqual(reported[:3], [
-                [], f"Error: Streams group '{self.group}' has no active members.".split(),
-                ["GROUP", "TOPIC", "PARTITION", "OFFSET-LAG"]])
+            self.assertEqual(
+                reported[:3],
+                [
+                    [],
+                    f"Error: Streams group '{self.group}' has no active members.".split(),
+                    ["GROUP", "TOPIC", "PARTITION", "OFFSET-LAG"],
+                ],
+            )
             return {(row[1], int(row[2])): int(row[3]) for row in reported[3:]}
 
         self.assertEqual(sum(group_offsets().values()), 0)
@@ -234,22 +288,35 @@ class StreamsMembers(unittest.TestCase):
         shown = self.tool(*reset, "--to-offset", "1", "--input-topic", f"{self.input}:0", "--dry-run").stdout
         self.assertEqual(shown.split()[4:], [self.group, self.input, "0", "1"])
         self.assertEqual(sum(group_offsets().values()), 0)
-        foreign = self.tool(*reset, "--to-earliest", "--execute", "--input-topic", self.input,
-                            "--delete-internal-topic", self.table, check=False)
+        foreign = self.tool(
+            *reset,
+            "--to-earliest",
+            "--execute",
+            "--input-topic",
+            self.input,
+            "--delete-internal-topic",
+            self.table,
+            check=False,
+        )
         self.assertIn(f"The internal topic '{self.table}' is not inferred as internal", foreign.stdout)
         self.assertEqual(sum(group_offsets().values()), 100)
         deleted = self.tool("--delete-offsets", "--group", self.group, "--input-topic", f"{self.input}:1").stdout
         self.assertEqual(deleted.split()[-3:], [self.input, "1", "Successful"])
         self.assertNotIn((self.input, 1), group_offsets())
         gone = self.tool("--delete", "--group", self.group, "--delete-all-internal-topics").stdout
-        self.assertEqual(gone.splitlines(), [
-            f"Deletion of requested streams groups ('{self.group}') was successful.",
-            f"Deletion of associated internal topics of the streams groups ('{self.group}') was successful."])
+        self.assertEqual(
+            gone.splitlines(),
+            [
+                f"Deletion of requested streams groups ('{self.group}') was successful.",
+                f"Deletion of associated internal topics of the streams groups ('{self.group}') was successful.",
+            ],
+        )
         topics = run("topics", "--bootstrap-server", self.cluster.bootstrap, "--list").stdout.split()
         self.assertEqual([topic for topic in topics if topic.startswith(self.group)], [self.input, self.table])
         missing = self.tool("--describe", "--group", self.group, check=False)
-        self.assertEqual((missing.returncode, missing.stdout),
-                         (1, f"\nError: Streams group '{self.group}' does not exist.\n"))
+        self.assertEqual(
+            (missing.returncode, missing.stdout), (1, f"\nError: Streams group '{self.group}' does not exist.\n")
+        )
 
 
 if __name__ == "__main__":

@@ -28,8 +28,16 @@ class TlsClients(unittest.TestCase):
 
     def topic(self, suffix=""):
         name = self.id().split(".")[-1] + suffix
-        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--command-config",
-            self.certificates.properties("admin"), "--create", "--topic", name)
+        run(
+            "topics",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--command-config",
+            self.certificates.properties("admin"),
+            "--create",
+            "--topic",
+            name,
+        )
         return name
 
     def test_librdkafka_produces_and_consumes_over_mutual_tls(self):
@@ -40,8 +48,12 @@ class TlsClients(unittest.TestCase):
         producer = Producer(settings)
         failures = []
         for number in range(COUNT):
-            producer.produce(topic, bytes([number]) * SIZE, partition=0,
-                             on_delivery=lambda error, _: error and failures.append(error))
+            producer.produce(
+                topic,
+                bytes([number]) * SIZE,
+                partition=0,
+                on_delivery=lambda error, _: error and failures.append(error),
+            )
             producer.poll(0)
         self.assertEqual((producer.flush(30), failures), (0, []))
         consumer = Consumer({**settings, "group.id": "g", "fetch.message.max.bytes": 20_000_000})
@@ -56,8 +68,9 @@ class TlsClients(unittest.TestCase):
 
         # The broker rejects a client without a certificate, and the client reports an error.
         errors = []
-        nobody = Producer({"bootstrap.servers": self.cluster.bootstrap, **self.certificates.librdkafka(),
-                           "error_cb": errors.append})
+        nobody = Producer(
+            {"bootstrap.servers": self.cluster.bootstrap, **self.certificates.librdkafka(), "error_cb": errors.append}
+        )
         for _ in range(40):
             nobody.poll(0.25)
             if errors:
@@ -69,9 +82,12 @@ class TlsClients(unittest.TestCase):
 
         topic = self.topic()
         settings = {
-            "bootstrap_servers": self.cluster.bootstrap, "security_protocol": "SSL",
-            "ssl_cafile": self.certificates.authority, "ssl_certfile": self.certificates.path("ann.crt"),
-            "ssl_keyfile": self.certificates.path("ann.key")}
+            "bootstrap_servers": self.cluster.bootstrap,
+            "security_protocol": "SSL",
+            "ssl_cafile": self.certificates.authority,
+            "ssl_certfile": self.certificates.path("ann.crt"),
+            "ssl_keyfile": self.certificates.path("ann.key"),
+        }
         producer = KafkaProducer(**settings)
         self.addCleanup(producer.close)
         for number in range(COUNT):
@@ -89,17 +105,24 @@ class TlsClients(unittest.TestCase):
         def run_java(properties, topic):
             done = subprocess.run(
                 [*java_client.command(PROGRAMS, "Encrypted"), properties, self.cluster.bootstrap, topic],
-                capture_output=True, text=True, timeout=120)
+                capture_output=True,
+                text=True,
+                timeout=120,
+            )
             self.assertEqual(done.returncode, 0, done.stderr[-3000:])
             return done.stdout
 
         keys, trusted = self.certificates.stores("ann")
-        stores = {
-            "ssl_truststore_type": "JKS", "ssl_truststore_location": trusted, "ssl_truststore_password": "secret"}
+        stores = {"ssl_truststore_type": "JKS", "ssl_truststore_location": trusted, "ssl_truststore_password": "secret"}
         # Test PKCS12 and JKS stores first, then PEM files.
         ann = self.certificates.properties(
-            "ann", ssl_keystore_type="PKCS12", ssl_keystore_location=keys, ssl_keystore_password="secret",
-            ssl_key_password="secret", **stores)
+            "ann",
+            ssl_keystore_type="PKCS12",
+            ssl_keystore_location=keys,
+            ssl_keystore_password="secret",
+            ssl_key_password="secret",
+            **stores,
+        )
         self.assertEqual(run_java(ann, self.topic("-stores")).strip(), f"read {COUNT}")
         for versions in ("TLSv1.2", "TLSv1.3"):
             pem = self.certificates.properties("ann", ssl_enabled_protocols=versions, ssl_protocol=versions)

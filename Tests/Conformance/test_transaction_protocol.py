@@ -63,9 +63,11 @@ class TransactionProtocol(GroupCase):
 
     def begin(self):
         """Sends InitProducerId and stores the producer id and epoch."""
+
         def send_request(node):
             request = producing.InitProducerIdRequest(
-                transactional_id=self.transaction, transaction_timeout_ms=60_000, producer_id=-1, producer_epoch=-1)
+                transactional_id=self.transaction, transaction_timeout_ms=60_000, producer_id=-1, producer_epoch=-1
+            )
             reply = self.call(node, request, producing.InitProducerIdResponse, 5)
             return reply.error_code, reply
 
@@ -75,11 +77,15 @@ class TransactionProtocol(GroupCase):
 
     def end_request(self, commit, epoch=None):
         return producing.EndTxnRequest(
-            transactional_id=self.transaction, producer_id=self.producer,
-            producer_epoch=self.epoch if epoch is None else epoch, committed=commit)
+            transactional_id=self.transaction,
+            producer_id=self.producer,
+            producer_epoch=self.epoch if epoch is None else epoch,
+            committed=commit,
+        )
 
     def end(self, commit=True, epoch=None, version=5):
         """Sends EndTxn and returns the error code. From v5, adopts the producer id and epoch in the response."""
+
         def send_request(node):
             reply = self.call(node, self.end_request(commit, epoch), producing.EndTxnResponse, version)
             return reply.error_code, reply
@@ -93,15 +99,23 @@ class TransactionProtocol(GroupCase):
         """Builds a Produce request with one transactional record."""
         builder = MemoryRecordsBuilder(magic=2, compression_type=0, batch_size=1 << 20)
         builder.set_producer_state(
-            self.producer, self.epoch if epoch is None else epoch,
-            self.sequence if sequence is None else sequence, True)
+            self.producer, self.epoch if epoch is None else epoch, self.sequence if sequence is None else sequence, True
+        )
         builder.append(timestamp=int(time.time() * 1000), key=None, value=value)
         builder.close()
         data = producing.ProduceRequest.TopicProduceData
         request = producing.ProduceRequest(
-            transactional_id=self.transaction if name else None, acks=-1, timeout_ms=5000, topic_data=[data(
-                name=self.name, topic_id=NO_TOPIC_ID, partition_data=[data.PartitionProduceData(
-                    index=0, records=bytes(builder.buffer()))])])
+            transactional_id=self.transaction if name else None,
+            acks=-1,
+            timeout_ms=5000,
+            topic_data=[
+                data(
+                    name=self.name,
+                    topic_id=NO_TOPIC_ID,
+                    partition_data=[data.PartitionProduceData(index=0, records=bytes(builder.buffer()))],
+                )
+            ],
+        )
         return RequestSpec(type(request), producing.ProduceResponse, lambda _: request, None)
 
     @staticmethod
@@ -114,8 +128,7 @@ class TransactionProtocol(GroupCase):
 
         def is_ready_now():
             spec = self.one_record(value, epoch, sequence, name)
-            reply = self.call(
-                self.cluster.leader(self.name, 0), spec.make(version), producing.ProduceResponse, version)
+            reply = self.call(self.cluster.leader(self.name, 0), spec.make(version), producing.ProduceResponse, version)
             responses[:] = [self.error_of(reply)]
             return responses[0] not in RETRIABLE_ERRORS
 
@@ -128,8 +141,9 @@ class TransactionProtocol(GroupCase):
         """Returns the first `count` values that a read_committed consumer receives."""
         from confluent_kafka import Consumer, TopicPartition
 
-        consumer = Consumer({
-            "bootstrap.servers": self.cluster.bootstrap, "group.id": "unused", "isolation.level": "read_committed"})
+        consumer = Consumer(
+            {"bootstrap.servers": self.cluster.bootstrap, "group.id": "unused", "isolation.level": "read_committed"}
+        )
         consumer.assign([TopicPartition(self.name, 0, 0)])
         found = [value for _, _, value in self.read_from(consumer, count)]
         consumer.close()
@@ -170,13 +184,16 @@ class TransactionProtocol(GroupCase):
         """Builds the AddPartitionsToTxn request of a producer that adds its partitions explicitly."""
         topic = producing.AddPartitionsToTxnRequest.AddPartitionsToTxnTopic
         request = producing.AddPartitionsToTxnRequest(
-            v3_and_below_transactional_id=self.transaction, v3_and_below_producer_id=self.producer,
-            v3_and_below_producer_epoch=self.epoch, v3_and_below_topics=[
-                topic(name=name or self.name, partitions=[0])])
+            v3_and_below_transactional_id=self.transaction,
+            v3_and_below_producer_id=self.producer,
+            v3_and_below_producer_epoch=self.epoch,
+            v3_and_below_topics=[topic(name=name or self.name, partitions=[0])],
+        )
         return RequestSpec(type(request), producing.AddPartitionsToTxnResponse, lambda _: request, None)
 
     def add_partitions(self):
         """Adds the partition to the transaction at the current coordinator."""
+
         def send_request(node):
             try:
                 reply = self.call(node, self.add_partitions_request().make(3), producing.AddPartitionsToTxnResponse, 3)
@@ -215,8 +232,12 @@ class TransactionProtocol(GroupCase):
         """Builds the AddPartitionsToTxn request that a partition leader sends."""
         form = producing.AddPartitionsToTxnRequest
         mine = form.AddPartitionsToTxnTransaction(
-            transactional_id=self.transaction, producer_id=self.producer, producer_epoch=self.epoch,
-            verify_only=False, topics=[form.AddPartitionsToTxnTopic(name=self.name, partitions=[0])])
+            transactional_id=self.transaction,
+            producer_id=self.producer,
+            producer_epoch=self.epoch,
+            verify_only=False,
+            topics=[form.AddPartitionsToTxnTopic(name=self.name, partitions=[0])],
+        )
         request = form(transactions=[mine])
         return RequestSpec(form, producing.AddPartitionsToTxnResponse, lambda _: request, None)
 
@@ -372,11 +393,31 @@ class TransactionProtocol(GroupCase):
 
         def aborted(size):
             request = form(
-                replica_id=-1, max_wait_ms=0, min_bytes=0, max_bytes=1 << 20, isolation_level=1, session_id=0,
-                session_epoch=-1, forgotten_topics_data=[], rack_id="", topics=[topic(topic=self.name, partitions=[
-                    topic.FetchPartition(
-                        partition=0, current_leader_epoch=-1, fetch_offset=0, last_fetched_epoch=-1,
-                        log_start_offset=-1, partition_max_bytes=size)])])
+                replica_id=-1,
+                max_wait_ms=0,
+                min_bytes=0,
+                max_bytes=1 << 20,
+                isolation_level=1,
+                session_id=0,
+                session_epoch=-1,
+                forgotten_topics_data=[],
+                rack_id="",
+                topics=[
+                    topic(
+                        topic=self.name,
+                        partitions=[
+                            topic.FetchPartition(
+                                partition=0,
+                                current_leader_epoch=-1,
+                                fetch_offset=0,
+                                last_fetched_epoch=-1,
+                                log_start_offset=-1,
+                                partition_max_bytes=size,
+                            )
+                        ],
+                    )
+                ],
+            )
             reply = self.call(self.cluster.leader(self.name, 0), request, consuming.FetchResponse, 12)
             return len(reply.responses[0].partitions[0].aborted_transactions)
 
@@ -395,18 +436,40 @@ class TransactionProtocol(GroupCase):
 
         def send_request(node):
             request = form(
-                transactional_id=self.name, group_id=self.name, producer_id=self.producer, producer_epoch=self.epoch,
-                generation_id=-1, member_id="", group_instance_id=None, topics=[place(
-                    name=self.name, partitions=[place.TxnOffsetCommitRequestPartition(
-                        partition_index=0, committed_offset=5, committed_leader_epoch=-1, committed_metadata="")])])
+                transactional_id=self.name,
+                group_id=self.name,
+                producer_id=self.producer,
+                producer_epoch=self.epoch,
+                generation_id=-1,
+                member_id="",
+                group_instance_id=None,
+                topics=[
+                    place(
+                        name=self.name,
+                        partitions=[
+                            place.TxnOffsetCommitRequestPartition(
+                                partition_index=0, committed_offset=5, committed_leader_epoch=-1, committed_metadata=""
+                            )
+                        ],
+                    )
+                ],
+            )
             reply = self.call(node, request, producing.TxnOffsetCommitResponse, 5)
             return reply.topics[0].partitions[0].error_code, reply
 
         def committed(node):
             groups = consuming.OffsetFetchRequest.OffsetFetchRequestGroup
-            request = consuming.OffsetFetchRequest(groups=[groups(
-                group_id=self.name, member_id=None, member_epoch=-1, topics=[groups.OffsetFetchRequestTopics(
-                    name=self.name, partition_indexes=[0])])], require_stable=True)
+            request = consuming.OffsetFetchRequest(
+                groups=[
+                    groups(
+                        group_id=self.name,
+                        member_id=None,
+                        member_epoch=-1,
+                        topics=[groups.OffsetFetchRequestTopics(name=self.name, partition_indexes=[0])],
+                    )
+                ],
+                require_stable=True,
+            )
             part = self.call(node, request, consuming.OffsetFetchResponse, 9).groups[0].topics[0].partitions[0]
             return part.error_code, part.committed_offset
 

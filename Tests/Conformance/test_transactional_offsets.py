@@ -27,11 +27,16 @@ TEXT = 30_000
 class TransactionalOffsets(GroupCase):
     # A few commits fill a segment, and the cleaner compacts it as early as possible.
     PROPERTIES = {
-        **GroupCase.PROPERTIES, "offsets_topic_num_partitions": 1, "offsets_topic_segment_bytes": 1 << 20,
-        "offset_metadata_max_bytes": TEXT, "log_cleaner_backoff_ms": 100, "log_cleaner_min_cleanable_ratio": 0.01,
+        **GroupCase.PROPERTIES,
+        "offsets_topic_num_partitions": 1,
+        "offsets_topic_segment_bytes": 1 << 20,
+        "offset_metadata_max_bytes": TEXT,
+        "log_cleaner_backoff_ms": 100,
+        "log_cleaner_min_cleanable_ratio": 0.01,
         "log_flush_offset_checkpoint_interval_ms": 200,
         # These tests never add the offsets to a transaction at the transaction coordinator.
-        "transaction_partition_verification_enable": "false"}
+        "transaction_partition_verification_enable": "false",
+    }
 
     def setUp(self):
         self.name = self.id().split(".")[-1].replace("test_", "")
@@ -75,34 +80,70 @@ class TransactionalOffsets(GroupCase):
 
     # Request helpers
 
-    def commit(self, offset, version=3, group=None, topic=None, epoch=0, text="m", generation=-1, member="", instance=None,
-               partition=0):
+    def commit(
+        self,
+        offset,
+        version=3,
+        group=None,
+        topic=None,
+        epoch=0,
+        text="m",
+        generation=-1,
+        member="",
+        instance=None,
+        partition=0,
+    ):
         """Sends TxnOffsetCommit and returns the partition's error code."""
         form = producing.TxnOffsetCommitRequest
         place = form.TxnOffsetCommitRequestTopic
 
         def send_request(node):
             request = form(
-                transactional_id="t", group_id=group or self.name, producer_id=self.producer, producer_epoch=epoch,
-                generation_id=generation, member_id=member, group_instance_id=instance, topics=[place(name=topic or self.name, partitions=[
-                    place.TxnOffsetCommitRequestPartition(
-                        partition_index=partition, committed_offset=offset, committed_leader_epoch=-1,
-                        committed_metadata=text)])])
+                transactional_id="t",
+                group_id=group or self.name,
+                producer_id=self.producer,
+                producer_epoch=epoch,
+                generation_id=generation,
+                member_id=member,
+                group_instance_id=instance,
+                topics=[
+                    place(
+                        name=topic or self.name,
+                        partitions=[
+                            place.TxnOffsetCommitRequestPartition(
+                                partition_index=partition,
+                                committed_offset=offset,
+                                committed_leader_epoch=-1,
+                                committed_metadata=text,
+                            )
+                        ],
+                    )
+                ],
+            )
             reply = self.call(node, request, producing.TxnOffsetCommitResponse, version)
             return reply.topics[0].partitions[0].error_code
 
         return self.call_coordinator(send_request)
 
-    def end(self, commit=True, epoch=0, coordinator_epoch=0, topic=OFFSETS, partition=0, node=None, version=1, producer=None):
+    def end(
+        self, commit=True, epoch=0, coordinator_epoch=0, topic=OFFSETS, partition=0, node=None, version=1, producer=None
+    ):
         """Sends WriteTxnMarkers and returns the partition's error code."""
         form = producing.WriteTxnMarkersRequest
         marker = form.WritableTxnMarker
 
         def send_request(node):
-            request = form(markers=[marker(
-                producer_id=self.producer if producer is None else producer, producer_epoch=epoch,
-                transaction_result=commit, coordinator_epoch=coordinator_epoch,
-                topics=[marker.WritableTxnMarkerTopic(name=topic, partition_indexes=[partition])])])
+            request = form(
+                markers=[
+                    marker(
+                        producer_id=self.producer if producer is None else producer,
+                        producer_epoch=epoch,
+                        transaction_result=commit,
+                        coordinator_epoch=coordinator_epoch,
+                        topics=[marker.WritableTxnMarkerTopic(name=topic, partition_indexes=[partition])],
+                    )
+                ]
+            )
             reply = self.call(node, request, producing.WriteTxnMarkersResponse, version)
             return reply.markers[0].topics[0].partitions[0].error_code
 
@@ -114,15 +155,26 @@ class TransactionalOffsets(GroupCase):
 
         def send_request(node):
             if version < 8:
-                request = form(group_id=self.name, topics=[
-                    form.OffsetFetchRequestTopic(name=self.name, partition_indexes=[0])], require_stable=stable)
+                request = form(
+                    group_id=self.name,
+                    topics=[form.OffsetFetchRequestTopic(name=self.name, partition_indexes=[0])],
+                    require_stable=stable,
+                )
                 reply = self.call(node, request, consuming.OffsetFetchResponse, version)
                 whole = reply
             else:
                 groups = form.OffsetFetchRequestGroup
-                request = form(groups=[groups(
-                    group_id=self.name, member_id=None, member_epoch=-1, topics=[
-                        groups.OffsetFetchRequestTopics(name=self.name, partition_indexes=[0])])], require_stable=stable)
+                request = form(
+                    groups=[
+                        groups(
+                            group_id=self.name,
+                            member_id=None,
+                            member_epoch=-1,
+                            topics=[groups.OffsetFetchRequestTopics(name=self.name, partition_indexes=[0])],
+                        )
+                    ],
+                    require_stable=stable,
+                )
                 whole = self.call(node, request, consuming.OffsetFetchResponse, version).groups[0]
             if whole.error_code != NONE:
                 return whole.error_code

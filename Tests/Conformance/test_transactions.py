@@ -9,8 +9,8 @@ import kafka.protocol.metadata as metadata
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from group_case import GroupCase  # noqa: E402
 from cluster import run  # noqa: E402
+from group_case import GroupCase  # noqa: E402
 from wire import Connection, RequestSpec  # noqa: E402
 
 PARTITIONS = 3
@@ -19,9 +19,12 @@ PARTITIONS = 3
 class Transactions(GroupCase):
     # The coordinator checks for timed-out transactions frequently.
     PROPERTIES = {
-        **GroupCase.PROPERTIES, "transaction_abort_timed_out_transaction_cleanup_interval_ms": 200,
-        "transaction_state_log_num_partitions": 5, "offsets_topic_num_partitions": 5,
-        "replica_high_watermark_checkpoint_interval_ms": 200}
+        **GroupCase.PROPERTIES,
+        "transaction_abort_timed_out_transaction_cleanup_interval_ms": 200,
+        "transaction_state_log_num_partitions": 5,
+        "offsets_topic_num_partitions": 5,
+        "replica_high_watermark_checkpoint_interval_ms": 200,
+    }
 
     def setUp(self):
         self.name = self.id().split(".")[-1].replace("test_", "")
@@ -30,9 +33,15 @@ class Transactions(GroupCase):
     def producer(self, name=None, **more):
         from confluent_kafka import Producer
 
-        producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "transactional.id": name or self.name,
-            "transaction.timeout.ms": 30_000, "linger.ms": 0, **more})
+        producer = Producer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "transactional.id": name or self.name,
+                "transaction.timeout.ms": 30_000,
+                "linger.ms": 0,
+                **more,
+            }
+        )
         producer.init_transactions(30)
         return producer
 
@@ -46,9 +55,15 @@ class Transactions(GroupCase):
         from confluent_kafka import Consumer, TopicPartition
 
         topic = topic or self.name
-        consumer = Consumer({
-            "bootstrap.servers": self.cluster.bootstrap, "group.id": "unused", "isolation.level": isolation,
-            "enable.auto.commit": False, "enable.partition.eof": True})
+        consumer = Consumer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "group.id": "unused",
+                "isolation.level": isolation,
+                "enable.auto.commit": False,
+                "enable.partition.eof": True,
+            }
+        )
         consumer.assign([TopicPartition(topic, n, 0) for n in range(PARTITIONS)])
         found, ended = [], set()
         deadline = time.monotonic() + 40
@@ -83,10 +98,10 @@ class Transactions(GroupCase):
         kept, dropped = [f"kept-{n}" for n in range(30)], [f"dropped-{n}" for n in range(30)]
         for start in range(0, 30, 10):
             producer.begin_transaction()
-            self.write(producer, dropped[start:start + 10])
+            self.write(producer, dropped[start : start + 10])
             producer.abort_transaction(30)
             producer.begin_transaction()
-            self.write(producer, kept[start:start + 10])
+            self.write(producer, kept[start : start + 10])
             producer.commit_transaction(30)
         self.settled(kept)
         self.assertEqual(self.everything("read_uncommitted"), sorted(kept + dropped))
@@ -120,7 +135,8 @@ class Transactions(GroupCase):
             for message in batch:
                 producer.produce(target, message.value(), partition=message.partition())
             producer.send_offsets_to_transaction(
-                consumer.position(consumer.assignment()), consumer.consumer_group_metadata(), 30)
+                consumer.position(consumer.assignment()), consumer.consumer_group_metadata(), 30
+            )
             if turn % 3 == 0:
                 producer.abort_transaction(30)
                 for place in consumer.committed(consumer.assignment(), 30):
@@ -179,17 +195,19 @@ class Transactions(GroupCase):
         self.assertEqual([row["TransactionState"] for row in listed], ["Ongoing"])
         self.assertEqual([row for row in self.tool("list", "--duration-filter", "3600000")], [])
         self.assertEqual(
-            [row["TransactionalId"] for row in self.tool("list", "--transactional-id-pattern", self.name[:12] + ".*")], [self.name])
-        described, = self.tool("describe", "--transactional-id", self.name)
+            [row["TransactionalId"] for row in self.tool("list", "--transactional-id-pattern", self.name[:12] + ".*")],
+            [self.name],
+        )
+        (described,) = self.tool("describe", "--transactional-id", self.name)
         self.assertEqual(described["TopicPartitions"], f"{self.name}-1")
         self.assertEqual(described["ProducerId"], listed[0]["ProducerId"])
         place = ["--topic", self.name, "--partition", "1"]
-        held, = self.tool("describe-producers", *place)
+        (held,) = self.tool("describe-producers", *place)
         self.assertEqual((held["ProducerId"], held["CurrentTransactionStartOffset"]), (described["ProducerId"], "0"))
         # The transaction is not hanging, because its coordinator still tracks it.
         self.assertEqual(self.tool("find-hanging", "--max-transaction-timeout", "0", *place), [])
         run("transactions", "--bootstrap-server", self.cluster.bootstrap, "abort", *place, "--start-offset", "0")
-        held, = self.tool("describe-producers", *place)
+        (held,) = self.tool("describe-producers", *place)
         self.assertEqual(held["CurrentTransactionStartOffset"], "None")
         self.assertEqual(self.everything(), [])
 
@@ -198,8 +216,7 @@ class Transactions(GroupCase):
     def test_kafka_python_commits_and_aborts_transactions(self):
         from kafka import KafkaProducer
 
-        producer = KafkaProducer(
-            bootstrap_servers=self.cluster.bootstrap, transactional_id=self.name, acks="all")
+        producer = KafkaProducer(bootstrap_servers=self.cluster.bootstrap, transactional_id=self.name, acks="all")
         producer.init_transactions()
         for value, ends in [(b"a", True), (b"b", False), (b"c", True)]:
             producer.begin_transaction()
@@ -219,7 +236,8 @@ class Transactions(GroupCase):
             try:
                 request = metadata.FindCoordinatorRequest(key=name, key_type=1)
                 response = connection.call(
-                    RequestSpec(type(request), metadata.FindCoordinatorResponse, lambda _: request, None), 3)
+                    RequestSpec(type(request), metadata.FindCoordinatorResponse, lambda _: request, None), 3
+                )
             finally:
                 connection.close()
             found[:] = [response.node_id]

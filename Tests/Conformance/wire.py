@@ -49,9 +49,11 @@ class Connection:
     def versions(self):
         """Returns the range of versions that the server supports for each API key."""
         requested = RequestSpec(
-            metadata.ApiVersionsRequest, metadata.ApiVersionsResponse,
-            lambda _: metadata.ApiVersionsRequest(
-                client_software_name="wire", client_software_version="1"), None)
+            metadata.ApiVersionsRequest,
+            metadata.ApiVersionsResponse,
+            lambda _: metadata.ApiVersionsRequest(client_software_name="wire", client_software_version="1"),
+            None,
+        )
         reply = self.call(requested, 3)
         return {k.api_key: range(k.min_version, k.max_version + 1) for k in reply.api_keys}
 
@@ -84,7 +86,8 @@ class Connection:
         spec.response.parse_header(header, version=version)
         flexible = spec.response.flexible_version_q(version)
         decode = spec.response._struct.compiled_decode_from(
-            version, compact=flexible, tagged=flexible, data_class=spec.response[None])
+            version, compact=flexible, tagged=flexible, data_class=spec.response[None]
+        )
         decoded, end = decode(memoryview(reply), header.tell())
         if end != len(reply):
             raise AssertionError(f"{len(reply) - end} bytes after {decoded}")
@@ -113,37 +116,54 @@ def request_specs(topic):
 
     return [
         RequestSpec(
-            metadata.ApiVersionsRequest, metadata.ApiVersionsResponse,
-            lambda _: metadata.ApiVersionsRequest(
-                client_software_name="wire", client_software_version="1"),
-            lambda reply, _: reply.error_code == 0),
+            metadata.ApiVersionsRequest,
+            metadata.ApiVersionsResponse,
+            lambda _: metadata.ApiVersionsRequest(client_software_name="wire", client_software_version="1"),
+            lambda reply, _: reply.error_code == 0,
+        ),
         RequestSpec(
-            metadata.MetadataRequest, metadata.MetadataResponse,
+            metadata.MetadataRequest,
+            metadata.MetadataResponse,
             lambda _: metadata.MetadataRequest(topics=[named(name=topic, topic_id=NO_TOPIC_ID)]),
-            lambda reply, _: reply.topics[0].error_code == 0 and len(reply.brokers) == 3),
-        *[RequestSpec(
-            consumer.ListOffsetsRequest, consumer.ListOffsetsResponse,
-            lambda _, position=position: consumer.ListOffsetsRequest(
-                replica_id=-1, topics=[offsets(name=topic, partitions=[
-                    offsets.ListOffsetsPartition(partition_index=0, timestamp=position)])]),
-            # 35 is UNSUPPORTED_VERSION. 6 is NOT_LEADER_OR_FOLLOWER, if another node is the leader.
-            lambda reply, version, first=first:
-            listed(reply)[0] in ([35] if version < first else [0, 6]))
-            for position, first in positions.items()],
+            lambda reply, _: reply.topics[0].error_code == 0 and len(reply.brokers) == 3,
+        ),
+        *[
+            RequestSpec(
+                consumer.ListOffsetsRequest,
+                consumer.ListOffsetsResponse,
+                lambda _, position=position: consumer.ListOffsetsRequest(
+                    replica_id=-1,
+                    topics=[
+                        offsets(
+                            name=topic, partitions=[offsets.ListOffsetsPartition(partition_index=0, timestamp=position)]
+                        )
+                    ],
+                ),
+                # 35 is UNSUPPORTED_VERSION. 6 is NOT_LEADER_OR_FOLLOWER, if another node is the leader.
+                lambda reply, version, first=first: listed(reply)[0] in ([35] if version < first else [0, 6]),
+            )
+            for position, first in positions.items()
+        ],
         RequestSpec(
-            admin.DescribeConfigsRequest, admin.DescribeConfigsResponse,
-            lambda _: admin.DescribeConfigsRequest(resources=[
-                resource(resource_type=2, resource_name=topic, configuration_keys=None)]),
-            lambda reply, _: reply.results[0].error_code == 0),
+            admin.DescribeConfigsRequest,
+            admin.DescribeConfigsResponse,
+            lambda _: admin.DescribeConfigsRequest(
+                resources=[resource(resource_type=2, resource_name=topic, configuration_keys=None)]
+            ),
+            lambda reply, _: reply.results[0].error_code == 0,
+        ),
         RequestSpec(
-            admin.DescribeClusterRequest, admin.DescribeClusterResponse,
+            admin.DescribeClusterRequest,
+            admin.DescribeClusterResponse,
             lambda _: admin.DescribeClusterRequest(endpoint_type=1),
-            lambda reply, _: len(reply.brokers) == 3),
+            lambda reply, _: len(reply.brokers) == 3,
+        ),
         RequestSpec(
-            admin.DescribeQuorumRequest, admin.DescribeQuorumResponse,
-            lambda _: admin.DescribeQuorumRequest(topics=[quorum(
-                topic_name="__cluster_metadata",
-                partitions=[quorum.PartitionData(partition_index=0)])]),
-            lambda reply, _: reply.error_code == 0
-            and len(reply.topics[0].partitions[0].current_voters) == 3),
+            admin.DescribeQuorumRequest,
+            admin.DescribeQuorumResponse,
+            lambda _: admin.DescribeQuorumRequest(
+                topics=[quorum(topic_name="__cluster_metadata", partitions=[quorum.PartitionData(partition_index=0)])]
+            ),
+            lambda reply, _: reply.error_code == 0 and len(reply.topics[0].partitions[0].current_voters) == 3,
+        ),
     ]

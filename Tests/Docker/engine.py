@@ -21,8 +21,11 @@ def run(*command, check=True, timeout=TIMEOUT, input="", **options):
 
 def compose_commands():
     """The installed generations of Compose, newest first."""
-    return [command for command in ("docker compose", "docker-compose")
-            if run("sh", "-c", f"{command} version", check=False).returncode == 0]
+    return [
+        command
+        for command in ("docker compose", "docker-compose")
+        if run("sh", "-c", f"{command} version", check=False).returncode == 0
+    ]
 
 
 class ComposeTest(unittest.TestCase):
@@ -44,15 +47,25 @@ class ComposeTest(unittest.TestCase):
         return self.compose("exec", "-T", service, "bash", "-ec", script, **options)
 
     def containers(self, service):
-        return run("docker", "ps", "-aq", "--filter", "label=com.docker.compose.project=martlet-test",
-                   "--filter", f"label=com.docker.compose.service={service}").stdout.split()
+        return run(
+            "docker",
+            "ps",
+            "-aq",
+            "--filter",
+            "label=com.docker.compose.project=martlet-test",
+            "--filter",
+            f"label=com.docker.compose.service={service}",
+        ).stdout.split()
 
     def states(self, service):
         """The sorted states of a service's containers: `healthy`, `starting`, `exited 1` and so on."""
-        states = [container["State"] for container in json.loads(run("docker", "inspect", *self.containers(service)).stdout)]
+        states = [
+            container["State"] for container in json.loads(run("docker", "inspect", *self.containers(service)).stdout)
+        ]
         return sorted(
             f"exited {state['ExitCode']}" if state["Status"] == "exited" else state.get("Health", {}).get("Status", "")
-            for state in states)
+            for state in states
+        )
 
     def logs(self, *services):
         return self.compose("logs", "--no-color", *services).stdout

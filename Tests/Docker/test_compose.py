@@ -60,8 +60,9 @@ class Walkthrough(ComposeTest):
 class Platform(ComposeTest):
     def request(self, port, path, body=None):
         """Returns the body of the response from a published port, or an empty string if the request fails."""
-        request = urllib.request.Request(f"http://localhost:{port}{path}", body and json.dumps(body).encode(),
-                                         {"Content-Type": "application/json"})
+        request = urllib.request.Request(
+            f"http://localhost:{port}{path}", body and json.dumps(body).encode(), {"Content-Type": "application/json"}
+        )
         try:
             with urllib.request.urlopen(request, timeout=30) as response:
                 return response.read().decode()
@@ -101,14 +102,27 @@ class Failover(ComposeTest):
         directory = tempfile.TemporaryDirectory(prefix="martlet-docker-")
         cls.addClassCleanup(directory.cleanup)
         cls.program = os.path.join(directory.name, "failover")
-        run("go", "build", "-o", cls.program, os.path.join(HERE, "failover", "main.go"), timeout=600,
-            env={**os.environ, "GOPATH": "/usr/share/gocode", "GO111MODULE": "off", "GOFLAGS": ""})
+        run(
+            "go",
+            "build",
+            "-o",
+            cls.program,
+            os.path.join(HERE, "failover", "main.go"),
+            timeout=600,
+            env={**os.environ, "GOPATH": "/usr/share/gocode", "GO111MODULE": "off", "GOFLAGS": ""},
+        )
 
     def start_clients(self, client):
         """Starts the Go program. Returns it, and a function that lists (partition, value, time) for a kind of event."""
-        process = self.enterContext(subprocess.Popen(
-            [self.program, client, "localhost:9092", "t", "3"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            stderr=self.enterContext(tempfile.TemporaryFile()), text=True))
+        process = self.enterContext(
+            subprocess.Popen(
+                [self.program, client, "localhost:9092", "t", "3"],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=self.enterContext(tempfile.TemporaryFile()),
+                text=True,
+            )
+        )
         lines = []
         reader = threading.Thread(target=lambda: [lines.append(line.split()) for line in process.stdout])
         reader.start()
@@ -130,7 +144,9 @@ class Failover(ComposeTest):
         self.wait_for("consumed records of all partitions", lambda: len({e[0] for e in events("read")}) == 3)
 
         # Broker 1 is also the only bootstrap server of the clients.
-        affected = int(re.search(r"Partition: (\d)\s+Leader: 1\s", self.execute("kafka-1", f"{topics} --describe").stdout)[1])
+        affected = int(
+            re.search(r"Partition: (\d)\s+Leader: 1\s", self.execute("kafka-1", f"{topics} --describe").stdout)[1]
+        )
 
         def times():
             return [time for partition, _, time in events("acked") if partition == affected]
@@ -147,8 +163,11 @@ class Failover(ComposeTest):
 
         during = times()[first:]
         gap = max(later - earlier for earlier, later in zip(during, during[1:]))
-        print(f"\n{client}: {len(acked)} records acknowledged and consumed, {len(events('failed'))} delivery errors; "
-              f"the killed leader's partition had no acknowledgement for {gap / 1000:.2f} s", flush=True)
+        print(
+            f"\n{client}: {len(acked)} records acknowledged and consumed, {len(events('failed'))} delivery errors; "
+            f"the killed leader's partition had no acknowledgement for {gap / 1000:.2f} s",
+            flush=True,
+        )
         self.compose("start", "kafka-1")
         self.wait_until("healthy", "kafka-1")
 

@@ -8,6 +8,7 @@ import unittest
 
 from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import AdminClient
+
 from engine import HERE, IMAGE, ROOT, TIMEOUT, ComposeTest, run
 
 sys.path.append(os.path.join(ROOT, "Tests", "Integration"))
@@ -24,12 +25,20 @@ from testcontainers.community.kafka import KafkaContainer
 class Bitnami(ComposeTest):
     def topics(self, flags, user=None, password=None, mechanism="SCRAM-SHA-256"):
         module = "plain.PlainLoginModule" if mechanism == "PLAIN" else "scram.ScramLoginModule"
-        config = "default.api.timeout.ms=5000\n" if user is None else (
-            f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\nsasl.jaas.config="
-            f'org.apache.kafka.common.security.{module} required username="{user}" password="{password}";\n')
+        config = (
+            "default.api.timeout.ms=5000\n"
+            if user is None
+            else (
+                f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\nsasl.jaas.config="
+                f'org.apache.kafka.common.security.{module} required username="{user}" password="{password}";\n'
+            )
+        )
         return self.execute(
-            "a", f"cat > /tmp/client; kafka-topics.sh --bootstrap-server a:9092 --command-config /tmp/client {flags}",
-            input=config, check=False)
+            "a",
+            f"cat > /tmp/client; kafka-topics.sh --bootstrap-server a:9092 --command-config /tmp/client {flags}",
+            input=config,
+            check=False,
+        )
 
     def test_three_nodes_form_one_cluster_that_enforces_sasl_and_acls(self):
         self.up("bitnami-sasl.yaml")
@@ -57,7 +66,9 @@ class Bitnami(ComposeTest):
         self.wait_until("healthy", "kafka")
 
         def topics(name, timeout):
-            admin = AdminClient({"bootstrap.servers": "127.0.0.1:19092", "log_level": 0, **certificates.librdkafka(name)})
+            admin = AdminClient(
+                {"bootstrap.servers": "127.0.0.1:19092", "log_level": 0, **certificates.librdkafka(name)}
+            )
             return admin.list_topics(timeout=timeout).topics
 
         self.assertIn("orders", topics("client", TIMEOUT))
@@ -70,29 +81,55 @@ class Confluent(ComposeTest):
         self.up("confluent-tools.yaml")
         self.wait_until("healthy", "kafka", "client")
         self.wait_until("exited 0", "init")
-        self.assertIn("PartitionCount: 4", self.execute("client", "kafka-topics --bootstrap-server kafka:9092 --describe").stdout)
+        self.assertIn(
+            "PartitionCount: 4", self.execute("client", "kafka-topics --bootstrap-server kafka:9092 --describe").stdout
+        )
         self.assertIn("ready", self.execute("kafka", "healthcheck").stdout)
         self.assertIn("has not started", self.execute("never-started", "healthcheck", check=False).stdout)
-        self.assertIn("The cluster has 1", self.execute("client", "cub kafka-ready -b kafka:9092 2 3", check=False).stderr)
+        self.assertIn(
+            "The cluster has 1", self.execute("client", "cub kafka-ready -b kafka:9092 2 3", check=False).stderr
+        )
 
 
 class ZooKeeper(ComposeTest):
     def test_zookeeper_compose_file_runs_one_broker_and_rejects_additional_brokers(self):
         with open(os.path.join(HERE, "files", "zookeeper.Dockerfile")) as file:
-            run("docker", "build", "--network", "host", "--tag", "martlet-test-zookeeper", "--build-arg",
-                f"BASE_IMAGE={os.environ.get('BASE_IMAGE', 'debian:bookworm-slim')}", "-", input=file.read(), timeout=900)
+            run(
+                "docker",
+                "build",
+                "--network",
+                "host",
+                "--tag",
+                "martlet-test-zookeeper",
+                "--build-arg",
+                f"BASE_IMAGE={os.environ.get('BASE_IMAGE', 'debian:bookworm-slim')}",
+                "-",
+                input=file.read(),
+                timeout=900,
+            )
         self.up("zookeeper.yaml", "zookeeper")
-        self.wait_for("ZooKeeper", lambda: self.execute("zookeeper", ": > /dev/tcp/localhost/2181", check=False).returncode == 0)
+        self.wait_for(
+            "ZooKeeper", lambda: self.execute("zookeeper", ": > /dev/tcp/localhost/2181", check=False).returncode == 0
+        )
         self.compose("up", "-d", "--scale", "kafka=3")
         self.wait_for("two rejected brokers", lambda: self.states("kafka") == ["exited 1", "exited 1", "healthy"])
         self.assertEqual(self.logs("kafka").count("already uses the same ZooKeeper"), 2)
         self.assertEqual(self.logs("kafka").count("runs as a single-node cluster"), 1)
 
-        running = run("docker", "ps", "-q", "--filter", "label=com.docker.compose.project=martlet-test",
-                      "--filter", "label=com.docker.compose.service=kafka").stdout.strip()
+        running = run(
+            "docker",
+            "ps",
+            "-q",
+            "--filter",
+            "label=com.docker.compose.project=martlet-test",
+            "--filter",
+            "label=com.docker.compose.service=kafka",
+        ).stdout.strip()
         run("docker", "restart", running)
         self.wait_for("the restart", lambda: "healthy" in self.states("kafka"))
-        described = run("docker", "exec", running, "kafka-topics.sh", "--bootstrap-server", "localhost:9092", "--describe").stdout
+        described = run(
+            "docker", "exec", running, "kafka-topics.sh", "--bootstrap-server", "localhost:9092", "--describe"
+        ).stdout
         self.assertRegex(described, r"Topic: orders\s.*PartitionCount: 3")
         self.assertRegex(described, r"Topic: users\s.*cleanup.policy=compact")
 
@@ -124,16 +161,31 @@ class Testcontainers(unittest.TestCase):
     def start_as_other_modules_do(self, script):
         """Runs a start script with the variables that the Java and Go modules set, and waits for their log line."""
         variables = {
-            "CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw", "KAFKA_NODE_ID": "1", "KAFKA_PROCESS_ROLES": "broker,controller",
+            "CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw",
+            "KAFKA_NODE_ID": "1",
+            "KAFKA_PROCESS_ROLES": "broker,controller",
             "KAFKA_LISTENERS": "PLAINTEXT://0.0.0.0:9092,BROKER://0.0.0.0:9093,CONTROLLER://0.0.0.0:9094",
             "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "BROKER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
             "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://127.0.0.1:19092,BROKER://localhost:9093",
-            "KAFKA_INTER_BROKER_LISTENER_NAME": "BROKER", "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER",
-            "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9094", "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "1",
-            "KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS": "0", "KAFKA_LOG_FLUSH_INTERVAL_MESSAGES": str(2**63 - 1),
+            "KAFKA_INTER_BROKER_LISTENER_NAME": "BROKER",
+            "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER",
+            "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9094",
+            "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "1",
+            "KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS": "0",
+            "KAFKA_LOG_FLUSH_INTERVAL_MESSAGES": str(2**63 - 1),
         }
-        container = run("docker", "run", "-d", "-p", "127.0.0.1:19092:9092",
-                        *[f"--env={name}={value}" for name, value in variables.items()], IMAGE, "bash", "-c", script).stdout.strip()
+        container = run(
+            "docker",
+            "run",
+            "-d",
+            "-p",
+            "127.0.0.1:19092:9092",
+            *[f"--env={name}={value}" for name, value in variables.items()],
+            IMAGE,
+            "bash",
+            "-c",
+            script,
+        ).stdout.strip()
         self.addCleanup(run, "docker", "rm", "--force", "--volumes", container)
         run("bash", "-c", f"grep -m 1 'Transitioning from RECOVERY to RUNNING' < <(docker logs -f {container} 2>&1)")
         self.round_trip("127.0.0.1:19092")

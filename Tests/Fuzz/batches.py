@@ -4,9 +4,9 @@ import gzip
 import struct
 import time
 
+import independent_codec as codec
 from kafka.record.util import calc_crc32c
 
-import independent_codec as codec
 import mutation
 
 TRANSACTIONAL = 0x10

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 import independent_codec as codec
+
 import schemas
 from target import HANG_SECONDS, PASSWORD, Finding
 

@@ -9,7 +9,6 @@ import documents
 from cluster import ROOT
 from service_session import ENVELOPE
 
-
 FILTERS = ["value.a >= 1e999 and key exists", 'value.f0 = 1.5 and headers."h" contains a', "value.0.a.b != null"]
 DECODERS = ["auto", "raw", "integer", "float", "uuid"]
 

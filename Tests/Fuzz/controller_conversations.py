@@ -6,8 +6,9 @@ with a false leader. They run at the end of a round, after which the nodes only 
 
 import re
 
-import client
 import independent_codec as codec
+
+import client
 import schemas
 from session import require
 

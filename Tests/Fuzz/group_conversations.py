@@ -2,8 +2,9 @@
 
 import base64
 
-import configs
 import independent_codec as codec
+
+import configs
 import schemas
 from log_conversations import produce
 from session import SHARE_KEY, require

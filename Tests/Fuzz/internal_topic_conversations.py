@@ -4,9 +4,9 @@ import struct
 
 import documents
 import schema_samples
-from service_target import CONNECT_GROUP
 from registry_conversations import exercise_schema
 from service_session import METADATA, RULES
+from service_target import CONNECT_GROUP
 
 
 def write_mutated(s, topic, records):

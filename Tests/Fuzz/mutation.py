@@ -3,6 +3,7 @@
 import struct
 
 import independent_codec as codec
+
 import schemas
 
 STRING_BYTES_MAX = 32_767

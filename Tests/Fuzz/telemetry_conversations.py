@@ -3,8 +3,9 @@
 import gzip
 import struct
 
-import configs
 import independent_codec as codec
+
+import configs
 import mutation
 
 UNCOMPRESSED, GZIP = 0, 1

@@ -14,8 +14,10 @@ from cluster import Cluster
 ISOLATED = ["unshare", "--map-root-user", "--net", "--mount"]
 # No interface has this hardware address, so frames that are sent to it are dropped without a reset.
 UNUSED_ADDRESS = "02:00:00:00:00:99"
-SETUP = ("mount -t tmpfs none /run && ip link set lo up && ip link add br0 type bridge "
-         "&& ip addr add 10.77.0.100/24 dev br0 && ip link set br0 up")
+SETUP = (
+    "mount -t tmpfs none /run && ip link set lo up && ip link add br0 type bridge "
+    "&& ip addr add 10.77.0.100/24 dev br0 && ip link set br0 up"
+)
 
 
 def shell(command):
@@ -28,7 +30,10 @@ def missing_prerequisite():
     try:
         probe = subprocess.run(
             [*ISOLATED, "sh", "-c", f"{SETUP} && ip netns add n && ip link add v type veth peer name w netns n"],
-            capture_output=True, text=True, timeout=60)
+            capture_output=True,
+            text=True,
+            timeout=60,
+        )
     except FileNotFoundError:
         return "unshare is not installed"
     return f"network namespaces are not available: {probe.stderr.strip()}" if probe.returncode else None
@@ -36,6 +41,7 @@ def missing_prerequisite():
 
 def isolated(test):
     """Runs a test in a child process with the `ISOLATED` prefix. The test's module must run `unittest.main`."""
+
     @functools.wraps(test)
     def wrapper(self):
         if os.environ.get("MARTLET_TEST_ISOLATED"):
@@ -43,10 +49,18 @@ def isolated(test):
         if missing_prerequisite():
             self.skipTest(missing_prerequisite())
         child = subprocess.run(
-            [*ISOLATED, sys.executable, sys.modules[test.__module__].__file__,
-             f"{type(self).__name__}.{test.__name__}"],
-            env={**os.environ, "MARTLET_TEST_ISOLATED": "1"}, capture_output=True, text=True)
+            [
+                *ISOLATED,
+                sys.executable,
+                sys.modules[test.__module__].__file__,
+                f"{type(self).__name__}.{test.__name__}",
+            ],
+            env={**os.environ, "MARTLET_TEST_ISOLATED": "1"},
+            capture_output=True,
+            text=True,
+        )
         self.assertEqual(child.returncode, 0, child.stdout + child.stderr)
+
     return wrapper
 
 
@@ -58,9 +72,11 @@ class BridgedCluster(Cluster):
         shell(SETUP)
         for number, node in self.nodes.items():
             name = f"n{number}"
-            shell(f"ip netns add {name} && ip link add v{number} type veth peer name eth0 netns {name} "
-                  f"&& ip link set v{number} master br0 up && ip -n {name} addr add {self.host(number)}/24 dev eth0 "
-                  f"&& ip -n {name} link set eth0 up && ip -n {name} link set lo up")
+            shell(
+                f"ip netns add {name} && ip link add v{number} type veth peer name eth0 netns {name} "
+                f"&& ip link set v{number} master br0 up && ip -n {name} addr add {self.host(number)}/24 dev eth0 "
+                f"&& ip -n {name} link set eth0 up && ip -n {name} link set lo up"
+            )
             node.prefix = ["ip", "netns", "exec", name]
 
     def host(self, number):
@@ -68,14 +84,20 @@ class BridgedCluster(Cluster):
 
     def cut_off(self, number):
         """Drops all packets between one node and the other nodes, in both directions."""
-        shell(" && ".join(
-            f"ip -n n{source} neigh replace {self.host(target)} lladdr {UNUSED_ADDRESS} dev eth0"
-            for source, target in self.links(number)))
+        shell(
+            " && ".join(
+                f"ip -n n{source} neigh replace {self.host(target)} lladdr {UNUSED_ADDRESS} dev eth0"
+                for source, target in self.links(number)
+            )
+        )
 
     def reconnect(self, number):
         """Reverts `cut_off`."""
-        shell(" && ".join(
-            f"ip -n n{source} neigh del {self.host(target)} dev eth0" for source, target in self.links(number)))
+        shell(
+            " && ".join(
+                f"ip -n n{source} neigh del {self.host(target)} dev eth0" for source, target in self.links(number)
+            )
+        )
 
     def block_broker_port(self, target, sources, only_new_connections=False):
         """Drops the packets from the nodes `sources` to the broker port of `target`. All other traffic passes."""
@@ -83,11 +105,13 @@ class BridgedCluster(Cluster):
         flags = "match u8 0x02 0x12 at 33" if only_new_connections else ""
         for source in sources:
             tc = f"tc -n n{source}"
-            shell(f"({tc} qdisc show dev eth0 | grep -q htb || ({tc} qdisc add dev eth0 root handle 1: htb "
-                  f"&& {tc} class add dev eth0 parent 1: classid 1:4 htb rate 1mbit "
-                  f"&& {tc} qdisc add dev eth0 parent 1:4 pfifo limit 0)) "
-                  f"&& {tc} filter add dev eth0 parent 1: protocol ip u32 match ip dst {self.host(target)} "
-                  f"match ip dport {self.port(target)} 0xffff {flags} flowid 1:4")
+            shell(
+                f"({tc} qdisc show dev eth0 | grep -q htb || ({tc} qdisc add dev eth0 root handle 1: htb "
+                f"&& {tc} class add dev eth0 parent 1: classid 1:4 htb rate 1mbit "
+                f"&& {tc} qdisc add dev eth0 parent 1:4 pfifo limit 0)) "
+                f"&& {tc} filter add dev eth0 parent 1: protocol ip u32 match ip dst {self.host(target)} "
+                f"match ip dport {self.port(target)} 0xffff {flags} flowid 1:4"
+            )
 
     def unblock(self, sources):
         """Reverts `block_broker_port`."""

@@ -57,20 +57,24 @@ class Browser:
         self.origin = None
         self.resize(width, height, scale)
         self.driver.execute_cdp_cmd(
-            "Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": self.downloads.name})
+            "Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": self.downloads.name}
+        )
 
     def close(self):
         self.driver.quit()
         self.downloads.cleanup()
 
     def resize(self, width, height, scale=1):
-        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
-            "width": width, "height": height, "deviceScaleFactor": scale, "mobile": False})
+        self.driver.execute_cdp_cmd(
+            "Emulation.setDeviceMetricsOverride",
+            {"width": width, "height": height, "deviceScaleFactor": scale, "mobile": False},
+        )
 
     def prefer_theme(self, theme):
         """Sets the operating system's colour scheme."""
         self.driver.execute_cdp_cmd(
-            "Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": theme}]})
+            "Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": theme}]}
+        )
 
     def load(self, origin, location=""):
         """Loads a new document, as when a user follows a shared link."""
@@ -80,11 +84,14 @@ class Browser:
 
     def go(self, *path, **query):
         """Opens a page in the current document, and waits until the console has reacted."""
-        self.driver.execute_async_script("""
+        self.driver.execute_async_script(
+            """
             const [target, done] = arguments;
             if (location.hash === target) return done();
             addEventListener('hashchange', () => setTimeout(done), { once: true });
-            location.hash = target;""", fragment(*path, **query))
+            location.hash = target;""",
+            fragment(*path, **query),
+        )
 
     def script(self, source, *arguments):
         return self.driver.execute_script(source, *arguments)
@@ -99,12 +106,14 @@ class Browser:
             except StaleElementReferenceException:
                 pass  # The page replaced the element between two commands.
             assert time.monotonic() < deadline, (
-                f"Timed out waiting for {what}. The page shows:\n{self.text('body')[:3000]}\n{self.errors()}")
+                f"Timed out waiting for {what}. The page shows:\n{self.text('body')[:3000]}\n{self.errors()}"
+            )
             time.sleep(0.1)
 
     def text(self, selector="main"):
         return self.script(
-            "return [...document.querySelectorAll(arguments[0])].map((node) => node.innerText).join('\\n')", selector)
+            "return [...document.querySelectorAll(arguments[0])].map((node) => node.innerText).join('\\n')", selector
+        )
 
     def shows(self, text, selector="body"):
         self.until(f"{text!r} in {selector}", lambda: text in self.text(selector))
@@ -151,8 +160,10 @@ class Browser:
 
     def row(self, table, cells):
         """Waits for a row that has the given cells, and returns it."""
-        return self.until(f"{cells} in the table of {table}", lambda: next(
-            (row for row in self.rows(table) if cells.items() <= row.items()), None))
+        return self.until(
+            f"{cells} in the table of {table}",
+            lambda: next((row for row in self.rows(table) if cells.items() <= row.items()), None),
+        )
 
     def shows_column(self, table, heading, values):
         self.until(f"{values} as {heading}", lambda: [row.get(heading) for row in self.rows(table)] == values)
@@ -162,8 +173,12 @@ class Browser:
 
         Chromium also logs every API response with an error status. The pages handle those, so they are left out.
         """
-        return [entry["message"] for entry in self.driver.get_log("browser") if entry["level"] in ("SEVERE", "WARNING")
-                and not (entry["source"] == "network" and "/api/" in entry["message"])]
+        return [
+            entry["message"]
+            for entry in self.driver.get_log("browser")
+            if entry["level"] in ("SEVERE", "WARNING")
+            and not (entry["source"] == "network" and "/api/" in entry["message"])
+        ]
 
     def requests(self):
         """Returns the URLs of the requests since the previous call."""

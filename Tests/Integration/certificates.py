@@ -13,8 +13,19 @@ class Certificates:
     def __init__(self, directory):
         self.directory = directory
         os.makedirs(directory, exist_ok=True)
-        self.openssl("req", "-x509", *KEY, "-days", "30", "-subj", "/CN=Authority", "-keyout", self.path("ca.key"),
-                     "-out", self.authority)
+        self.openssl(
+            "req",
+            "-x509",
+            *KEY,
+            "-days",
+            "30",
+            "-subj",
+            "/CN=Authority",
+            "-keyout",
+            self.path("ca.key"),
+            "-out",
+            self.authority,
+        )
 
     def path(self, name):
         return os.path.join(self.directory, name)
@@ -29,10 +40,34 @@ class Certificates:
     def make(self, name, subject=None, names=NAMES, days=30):
         """Generates a key and signs its certificate. Returns the path of the PEM file that holds both."""
         request, certificate = self.path(f"{name}.csr"), self.path(f"{name}.crt")
-        self.openssl("req", *KEY, "-subj", subject or f"/O=Example/CN={name}", "-addext", f"subjectAltName={names}",
-                     "-keyout", self.path(f"{name}.key"), "-out", request)
-        self.openssl("x509", "-req", "-in", request, "-CA", self.authority, "-CAkey", self.path("ca.key"),
-                     "-copy_extensions", "copyall", "-days", str(days), "-out", certificate)
+        self.openssl(
+            "req",
+            *KEY,
+            "-subj",
+            subject or f"/O=Example/CN={name}",
+            "-addext",
+            f"subjectAltName={names}",
+            "-keyout",
+            self.path(f"{name}.key"),
+            "-out",
+            request,
+        )
+        self.openssl(
+            "x509",
+            "-req",
+            "-in",
+            request,
+            "-CA",
+            self.authority,
+            "-CAkey",
+            self.path("ca.key"),
+            "-copy_extensions",
+            "copyall",
+            "-days",
+            str(days),
+            "-out",
+            certificate,
+        )
         whole = self.path(f"{name}.pem")
         # Replace the file atomically, as a certificate renewal would.
         with open(whole + ".new", "w") as file:
@@ -48,22 +83,42 @@ class Certificates:
         self.openssl("pkcs12", "-export", "-in", self.path(f"{name}.pem"), "-passout", "pass:secret", "-out", keys)
         if not os.path.exists(trusted):
             subprocess.run(
-                ["keytool", "-importcert", "-noprompt", "-alias", "ca", "-file", self.authority, "-keystore", trusted,
-                 "-storepass", "secret"], check=True, capture_output=True, timeout=60)
+                [
+                    "keytool",
+                    "-importcert",
+                    "-noprompt",
+                    "-alias",
+                    "ca",
+                    "-file",
+                    self.authority,
+                    "-keystore",
+                    trusted,
+                    "-storepass",
+                    "secret",
+                ],
+                check=True,
+                capture_output=True,
+                timeout=60,
+            )
         return keys, trusted
 
     def node(self, name):
         """Returns the settings of a node that trusts this authority and presents its own certificate."""
         return {
-            "ssl.keystore.type": "PEM", "ssl.keystore.location": self.path(f"{name}.pem"),
-            "ssl.truststore.type": "PEM", "ssl.truststore.location": self.authority,
+            "ssl.keystore.type": "PEM",
+            "ssl.keystore.location": self.path(f"{name}.pem"),
+            "ssl.truststore.type": "PEM",
+            "ssl.truststore.location": self.authority,
         }
 
     def librdkafka(self, name=None):
         """Returns librdkafka's TLS settings, with a client certificate if `name` is given."""
         settings = {"security.protocol": "ssl", "ssl.ca.location": self.authority}
         if name:
-            settings |= {"ssl.certificate.location": self.path(f"{name}.crt"), "ssl.key.location": self.path(f"{name}.key")}
+            settings |= {
+                "ssl.certificate.location": self.path(f"{name}.crt"),
+                "ssl.key.location": self.path(f"{name}.key"),
+            }
         return settings
 
     def properties(self, name=None, **more):
@@ -83,10 +138,15 @@ def encrypt(cluster, **more):
     certificates = Certificates(os.path.join(cluster.directory, "certificates"))
     for number, node in cluster.nodes.items():
         certificates.make(f"node-{number}")
-        node.write_config(**{
-            "listeners": node.properties["listeners"].replace("PLAINTEXT://", "SSL://"),
-            "listener.security.protocol.map": "SSL:SSL,CONTROLLER:SSL",
-            "security.inter.broker.protocol": "SSL", "ssl.client.auth": "required",
-            **certificates.node(f"node-{number}"), **{key.replace("_", "."): value for key, value in more.items()}})
+        node.write_config(
+            **{
+                "listeners": node.properties["listeners"].replace("PLAINTEXT://", "SSL://"),
+                "listener.security.protocol.map": "SSL:SSL,CONTROLLER:SSL",
+                "security.inter.broker.protocol": "SSL",
+                "ssl.client.auth": "required",
+                **certificates.node(f"node-{number}"),
+                **{key.replace("_", "."): value for key, value in more.items()},
+            }
+        )
     certificates.make("admin")
     return certificates

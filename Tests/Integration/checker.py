@@ -30,14 +30,16 @@ class Load:
         self.partition_times = collections.defaultdict(list)  # the same by partition
         self.failed = []
         self.sent = collections.Counter()
-        self.producer = Producer({
-            "bootstrap.servers": bootstrap,
-            "enable.idempotence": True,
-            "acks": "all",
-            "linger.ms": 2,
-            "message.timeout.ms": 60000,
-            **settings,
-        })
+        self.producer = Producer(
+            {
+                "bootstrap.servers": bootstrap,
+                "enable.idempotence": True,
+                "acks": "all",
+                "linger.ms": 2,
+                "message.timeout.ms": 60000,
+                **settings,
+            }
+        )
         self.stopping = threading.Event()
         self.thread = threading.Thread(target=self._run, daemon=True)
 
@@ -64,8 +66,7 @@ class Load:
             number = self.sent[partition]
             value = f"{self.name}:{number}".encode()
             try:
-                self.producer.produce(
-                    self.topic, value, partition=partition, on_delivery=self._delivered)
+                self.producer.produce(self.topic, value, partition=partition, on_delivery=self._delivered)
                 self.sent[partition] += 1
             except BufferError:
                 self.producer.poll(0.01)
@@ -79,8 +80,7 @@ class Load:
         deadline = time.monotonic() + timeout
         while len(self.times) < target:
             if time.monotonic() > deadline:
-                raise AssertionError(
-                    f"{len(self.times)} of {target} records acknowledged after {timeout} s")
+                raise AssertionError(f"{len(self.times)} of {target} records acknowledged after {timeout} s")
             time.sleep(0.005)
 
     def wait_each_partition(self, timeout=30):
@@ -118,8 +118,11 @@ class Load:
 # Retriable errors. A newly elected leader does not know the high watermark yet (KIP-207), and librdkafka destroys its
 # broker handle when metadata changes the broker's name.
 RETRIABLE_ERRORS = (
-    KafkaError.OFFSET_NOT_AVAILABLE, KafkaError.NOT_LEADER_FOR_PARTITION, KafkaError._DESTROY_BROKER,
-    KafkaError._TIMED_OUT)
+    KafkaError.OFFSET_NOT_AVAILABLE,
+    KafkaError.NOT_LEADER_FOR_PARTITION,
+    KafkaError._DESTROY_BROKER,
+    KafkaError._TIMED_OUT,
+)
 
 
 def watermarks(consumer, partition, timeout):
@@ -146,10 +149,16 @@ def refresh_metadata(consumer, topic):
 
 def read_all(bootstrap, topic, partition, timeout=30, **settings):
     """Returns (offset, value) for all records up to the high watermark. `settings` are extra consumer configs."""
-    consumer = Consumer({
-        "bootstrap.servers": bootstrap, "group.id": "checker", "enable.auto.commit": False,
-        "auto.offset.reset": "earliest", "enable.partition.eof": False, **settings,
-    })
+    consumer = Consumer(
+        {
+            "bootstrap.servers": bootstrap,
+            "group.id": "checker",
+            "enable.auto.commit": False,
+            "auto.offset.reset": "earliest",
+            "enable.partition.eof": False,
+            **settings,
+        }
+    )
     try:
         assigned = TopicPartition(topic, partition, 0)
         low, high = watermarks(consumer, assigned, timeout)
@@ -161,8 +170,7 @@ def read_all(bootstrap, topic, partition, timeout=30, **settings):
             if message is not None and message.error() is None:
                 records.append((message.offset(), message.value()))
             if time.monotonic() > deadline:
-                raise AssertionError(
-                    f"read {len(records)} records of {topic}-{partition} up to {high}, then no more")
+                raise AssertionError(f"read {len(records)} records of {topic}-{partition} up to {high}, then no more")
         return records
     finally:
         consumer.close()
@@ -183,7 +191,7 @@ def check(bootstrap, loads, timeout=60, **settings):
         if again:
             problems.append(f"{topic}-{partition}: read again from {again[0]} on, after {len(records)} records in all")
         numbers = collections.defaultdict(list)
-        for offset, value in records:
+        for _, value in records:
             name, number = value.decode().split(":")
             numbers[name].append(int(number))
         for load in loads:
@@ -199,11 +207,13 @@ def check(bootstrap, loads, timeout=60, **settings):
                 elif by_offset.get(offset) != f"{load.name}:{number}".encode():
                     problems.append(
                         f"{topic}-{partition}: {load.name}:{number} was acknowledged at {offset}, "
-                        f"where {by_offset.get(offset)} is")
+                        f"where {by_offset.get(offset)} is"
+                    )
             if len(seen) != len(set(seen)):
                 duplicates = [n for n, c in collections.Counter(seen).items() if c > 1]
                 problems.append(
-                    f"{topic}-{partition}: {load.name} has {len(duplicates)} duplicates, such as {duplicates[:5]}")
+                    f"{topic}-{partition}: {load.name} has {len(duplicates)} duplicates, such as {duplicates[:5]}"
+                )
             if seen != sorted(seen):
                 problems.append(f"{topic}-{partition}: {load.name} is out of order")
             counts["acknowledged"] += len(load.acknowledged[partition])

@@ -57,7 +57,8 @@ def missing_prerequisite(fault, client):
     if program == "sarama" and not (shutil.which("go") and os.path.isdir(f"{GO_PATH}/src/github.com/Shopify/sarama")):
         return "Go or Sarama is not installed"
     return (java_client.missing_prerequisite() if program == "java" else None) or (
-        bridged_cluster.missing_prerequisite() if fault == "cut" else None)
+        bridged_cluster.missing_prerequisite() if fault == "cut" else None
+    )
 
 
 @functools.cache
@@ -70,8 +71,11 @@ def build(program):
     directory = tempfile.mkdtemp(prefix="martlet-sarama-")
     atexit.register(shutil.rmtree, directory, ignore_errors=True)
     subprocess.run(
-        ["go", "build", "-o", f"{directory}/producer", os.path.join(PRODUCERS, "steady_producer.go")], check=True,
-        env=dict(os.environ, GOPATH=GO_PATH, GO111MODULE="off", GOFLAGS="", GOCACHE=f"{directory}/cache"), timeout=400)
+        ["go", "build", "-o", f"{directory}/producer", os.path.join(PRODUCERS, "steady_producer.go")],
+        check=True,
+        env=dict(os.environ, GOPATH=GO_PATH, GO111MODULE="off", GOFLAGS="", GOCACHE=f"{directory}/cache"),
+        timeout=400,
+    )
     return [f"{directory}/producer"]
 
 
@@ -116,7 +120,8 @@ def measure(fault, command, settings, partitions, port_base):
         cluster.create_topic("failover", partitions, 3)
         producer = ProducerProcess(
             [*command, cluster.bootstrap, "failover", str(partitions), *settings],
-            os.path.join(cluster.directory, "producer.log"))
+            os.path.join(cluster.directory, "producer.log"),
+        )
         try:
             assert producer.wait_for(partitions, 0, time.monotonic() + GAP_MAX), "the producer did not start"
             # librdkafka has a one-second timer. The fault must not be in phase with it.
@@ -139,7 +144,10 @@ def measure(fault, command, settings, partitions, port_base):
     return {
         "gap": max(gap for leader, gap in gaps if leader == victim),
         "others": max((gap for leader, gap in gaps if leader != victim), default=0),
-        "failed": len(producer.errors), "errors": sorted(set(producer.errors)), "was_controller": was_controller}
+        "failed": len(producer.errors),
+        "errors": sorted(set(producer.errors)),
+        "was_controller": was_controller,
+    }
 
 
 def trial(fault, client, partitions=3, port_base=PORT_BASE):
@@ -148,7 +156,9 @@ def trial(fault, client, partitions=3, port_base=PORT_BASE):
     arguments = json.dumps([fault, build(program), settings, partitions, port_base])
     done = subprocess.run(
         [*(bridged_cluster.ISOLATED if fault == "cut" else []), sys.executable, __file__, "--measure", arguments],
-        capture_output=True, text=True)
+        capture_output=True,
+        text=True,
+    )
     assert done.returncode == 0, f"the trial of {fault} with {client} failed:\n{done.stdout}{done.stderr}"
     return json.loads(done.stdout)
 
@@ -161,15 +171,23 @@ def print_table(results):
     print("|---|---|---|---|---|---|---|")
     for (fault, client), trials in results.items():
         gaps = [t["gap"] for t in trials]
-        print(f"| {FAULTS[fault]} | {client} | {seconds(statistics.median(gaps))} | {seconds(max(gaps))} "
-              f"| {seconds(max(t['others'] for t in trials))} | {sum(t['failed'] for t in trials)} | {len(gaps)} |")
+        print(
+            f"| {FAULTS[fault]} | {client} | {seconds(statistics.median(gaps))} | {seconds(max(gaps))} "
+            f"| {seconds(max(t['others'] for t in trials))} | {sum(t['failed'] for t in trials)} | {len(gaps)} |"
+        )
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--trials", type=int, default=10, help="trials for each fault and client")
-    parser.add_argument("--jobs", type=int, default=5, choices=range(1, JOBS_MAX + 1), metavar="N",
-                        help="clusters that run side by side")
+    parser.add_argument(
+        "--jobs",
+        type=int,
+        default=5,
+        choices=range(1, JOBS_MAX + 1),
+        metavar="N",
+        help="clusters that run side by side",
+    )
     parser.add_argument("--faults", nargs="+", choices=FAULTS, default=list(FAULTS))
     parser.add_argument("--clients", nargs="+", choices=CLIENTS, default=list(CLIENTS)[:3])
     parser.add_argument("--partitions", type=int, default=3, help="partitions that the producer writes to")

@@ -33,11 +33,15 @@ class NodeFailed(Exception):
 def run(*arguments, timeout=60, check=True, input=None, binary=BINARY, variables=None):
     """Runs a tool, with `variables` added to its environment, and returns its completed process."""
     done = subprocess.run(
-        [binary, *arguments], capture_output=True, text=True, timeout=timeout, input=input,
-        env=variables and {**os.environ, **variables})
+        [binary, *arguments],
+        capture_output=True,
+        text=True,
+        timeout=timeout,
+        input=input,
+        env=variables and {**os.environ, **variables},
+    )
     if check and done.returncode != 0:
-        raise AssertionError(
-            f"martlet {' '.join(arguments)} exited {done.returncode}\n{done.stdout}{done.stderr}")
+        raise AssertionError(f"martlet {' '.join(arguments)} exited {done.returncode}\n{done.stdout}{done.stderr}")
     return done
 
 
@@ -114,8 +118,11 @@ class Node:
         assert self.process is None or self.process.poll() is not None, "the node is already running"
         output = open(self.log, "ab")
         self.process = subprocess.Popen(
-            [*self.prefix, self.binary, "server-start", self.config], stdout=output, stderr=output,
-            start_new_session=True)
+            [*self.prefix, self.binary, "server-start", self.config],
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
+        )
         output.close()
 
     def is_ready(self):
@@ -185,7 +192,7 @@ class Cluster:
                 "node.id": number,
                 "process.roles": "broker,controller",
                 "listeners": f"PLAINTEXT://{self.host(number)}:{self.port(number)},"
-                             f"CONTROLLER://{self.host(number)}:{self.controller_port(number)}",
+                f"CONTROLLER://{self.host(number)}:{self.controller_port(number)}",
                 "controller.listener.names": "CONTROLLER",
                 "controller.quorum.voters": voters,
                 "log.dirs": os.path.join(self.directory, f"node-{number}", "data"),
@@ -250,9 +257,18 @@ class Cluster:
         return None
 
     def create_topic(self, name, partitions=1, replication=None, **configs):
-        arguments = ["topics", "--bootstrap-server", self.bootstrap, "--create", "--topic", name,
-                     "--partitions", str(partitions),
-                     "--replication-factor", str(replication or min(self.size, 3))]
+        arguments = [
+            "topics",
+            "--bootstrap-server",
+            self.bootstrap,
+            "--create",
+            "--topic",
+            name,
+            "--partitions",
+            str(partitions),
+            "--replication-factor",
+            str(replication or min(self.size, 3)),
+        ]
         for key, value in configs.items():
             arguments += ["--config", f"{key.replace('_', '.')}={value}"]
         return run(*arguments)

@@ -26,15 +26,27 @@ DESCRIPTIONS = [
 ]
 # The settings of a node that serves recorded log directories. Nothing may expire, however old the recording is.
 RECORDED_SETTINGS = {
-    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
-    "log.retention.ms": -1, "offsets.retention.minutes": 2 ** 31 - 1, "log.index.size.max.bytes": 1 << 16,
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users": "User:ANONYMOUS",
+    "log.retention.ms": -1,
+    "offsets.retention.minutes": 2**31 - 1,
+    "log.index.size.max.bytes": 1 << 16,
 }
 
 
 def read_partition(client, topic, partition, isolation="read_committed"):
     """Returns all messages of a partition that are visible at the isolation level. `client` has librdkafka settings."""
-    consumer = Consumer({**client, "group.id": "reader", "enable.auto.commit": False, "enable.partition.eof": True,
-                         "isolation.level": isolation, "check.crcs": True, "fetch.wait.max.ms": 10})
+    consumer = Consumer(
+        {
+            **client,
+            "group.id": "reader",
+            "enable.auto.commit": False,
+            "enable.partition.eof": True,
+            "isolation.level": isolation,
+            "check.crcs": True,
+            "fetch.wait.max.ms": 10,
+        }
+    )
     try:
         consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING)])
         messages = []
@@ -64,7 +76,8 @@ def read_state(client, tool, more_descriptions=()):
         for isolation in ["read_committed", *(["read_uncommitted"] if "transactions" in topic else [])]:
             state[f"{topic}-{partition} {isolation}"] = [
                 f"{m.offset()} {m.leader_epoch()} {m.timestamp()} {m.key()} {m.value()} {m.headers()}"
-                for m in read_partition(client, topic, int(partition), isolation)]
+                for m in read_partition(client, topic, int(partition), isolation)
+            ]
     return state
 
 
@@ -73,7 +86,8 @@ def read_recorded_state(bootstrap):
     client = {"bootstrap.servers": bootstrap, "log_level": 0}
     Producer({**client, "transactional.id": "recorded-transactions"}).init_transactions(TIMEOUT)
     return read_state(
-        client, lambda name, *arguments: run(name, "--bootstrap-server", bootstrap, *arguments, timeout=TIMEOUT).stdout)
+        client, lambda name, *arguments: run(name, "--bootstrap-server", bootstrap, *arguments, timeout=TIMEOUT).stdout
+    )
 
 
 def differences(expected, actual):

@@ -23,10 +23,18 @@ class KeyedLoad:
         self.sent = {}
         self.failed = []
         self.count = 0
-        self.producer = Producer({
-            "bootstrap.servers": bootstrap, "enable.idempotence": True, "acks": "all",
-            "linger.ms": 2, "compression.type": "lz4", "message.timeout.ms": 90_000,
-            "queue.buffering.max.messages": 5000, "log_level": 0})
+        self.producer = Producer(
+            {
+                "bootstrap.servers": bootstrap,
+                "enable.idempotence": True,
+                "acks": "all",
+                "linger.ms": 2,
+                "compression.type": "lz4",
+                "message.timeout.ms": 90_000,
+                "queue.buffering.max.messages": 5000,
+                "log_level": 0,
+            }
+        )
         self.stopping = threading.Event()
         self.thread = threading.Thread(target=self._run, daemon=True)
         self.thread.start()
@@ -46,8 +54,8 @@ class KeyedLoad:
             key = f"k{number % self.keys}"
             try:
                 self.producer.produce(
-                    self.topic, f"{number}:{self.padding}", key, partition=0,
-                    on_delivery=self._delivered)
+                    self.topic, f"{number}:{self.padding}", key, partition=0, on_delivery=self._delivered
+                )
             except BufferError:
                 self.producer.poll(0.01)
                 continue
@@ -66,7 +74,8 @@ class KeyedLoad:
         problems = [
             f"{key}: {number} was acknowledged, {found.get(key)} is the newest"
             for key, number in self.acknowledged.items()
-            if not number <= found.get(key, -1) <= self.sent[key]]
+            if not number <= found.get(key, -1) <= self.sent[key]
+        ]
         assert not problems, "\n".join(problems[:20])
 
 
@@ -82,8 +91,7 @@ def newest_on_disk(directory):
     count = 0
     for name in sorted(glob.glob(os.path.join(directory, "*.log"))):
         text = run("dump-log", "--print-data-log", "--files", name, timeout=120).stdout
-        for offset, key, number in re.findall(
-                r"^\| offset: (\d+) .* key: (\S+) payload: (\d+):", text, re.MULTILINE):
+        for offset, key, number in re.findall(r"^\| offset: (\d+) .* key: (\S+) payload: (\d+):", text, re.MULTILINE):
             assert int(offset) > last, f"{name}: offset {offset} after {last}"
             last = int(offset)
             found[key] = int(number)

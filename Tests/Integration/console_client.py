@@ -21,8 +21,11 @@ class ConsoleClient:
     def send(self, method, target, body=None, **headers):
         """Returns the status and the raw body. Header names use `_` for `-`, and None removes a default header."""
         options = {"timeout": 90, "source_address": self.source}
-        connection = (http.client.HTTPSConnection("localhost", self.port, context=self.context, **options)
-                      if self.context else http.client.HTTPConnection("127.0.0.1", self.port, **options))
+        connection = (
+            http.client.HTTPSConnection("localhost", self.port, context=self.context, **options)
+            if self.context
+            else http.client.HTTPConnection("127.0.0.1", self.port, **options)
+        )
         sent = {"Cookie": self.cookie}
         if method == "POST":
             sent |= {"Content-Type": "application/json", "X-CSRF-Token": self.token}
@@ -90,8 +93,12 @@ def code(result):
 
 def start_console(test, *arguments, host="127.0.0.1"):
     """Runs `martlet console` on a free port until the test ends, and returns the port."""
-    process = subprocess.Popen([BINARY, "console", "--listener", f"{host}:0", *arguments], stdout=subprocess.PIPE,
-                               stderr=subprocess.DEVNULL, text=True)
+    process = subprocess.Popen(
+        [BINARY, "console", "--listener", f"{host}:0", *arguments],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.DEVNULL,
+        text=True,
+    )
     test.addCleanup(process.stdout.close)
     test.addCleanup(process.wait)
     test.addCleanup(process.kill)

@@ -11,13 +11,21 @@ from browser import LIMIT
 
 # The settings of a single node that coordinates groups and transactions.
 SINGLE_NODE = {
-    "group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
-    "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1, "log.retention.ms": -1}
+    "group.initial.rebalance.delay.ms": 0,
+    "offsets.topic.num.partitions": 1,
+    "transaction.state.log.num.partitions": 1,
+    "transaction.state.log.replication.factor": 1,
+    "transaction.state.log.min.isr": 1,
+    "log.retention.ms": -1,
+}
 
 
 def client_settings(cluster, **more):
-    return {"bootstrap.servers": cluster.bootstrap, "log_level": 0,
-            **{name.replace("_", "."): value for name, value in more.items()}}
+    return {
+        "bootstrap.servers": cluster.bootstrap,
+        "log_level": 0,
+        **{name.replace("_", "."): value for name, value in more.items()},
+    }
 
 
 def produce(cluster, topic, records):
@@ -46,8 +54,10 @@ def committed(cluster, group):
 def register_schema(registry, subject, schema):
     """Registers an Avro schema and returns its ID."""
     request = urllib.request.Request(
-        f"{registry}/subjects/{subject}/versions", json.dumps({"schema": json.dumps(schema)}).encode(),
-        {"Content-Type": "application/vnd.schemaregistry.v1+json"})
+        f"{registry}/subjects/{subject}/versions",
+        json.dumps({"schema": json.dumps(schema)}).encode(),
+        {"Content-Type": "application/vnd.schemaregistry.v1+json"},
+    )
     with urllib.request.urlopen(request, timeout=LIMIT) as response:
         return json.load(response)["id"]
 
@@ -56,8 +66,11 @@ class Member:
     """A group member that consumes up to `records_per_poll` records five times a second until it is closed."""
 
     def __init__(self, cluster, group, topics, records_per_poll=1000, **settings):
-        self.consumer = Consumer(client_settings(
-            cluster, group_id=group, auto_offset_reset="earliest", auto_commit_interval_ms=500, **settings))
+        self.consumer = Consumer(
+            client_settings(
+                cluster, group_id=group, auto_offset_reset="earliest", auto_commit_interval_ms=500, **settings
+            )
+        )
         self.consumer.subscribe(topics)
         self.records_per_poll = records_per_poll
         self.closing = threading.Event()

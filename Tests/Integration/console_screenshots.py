@@ -25,9 +25,11 @@ from streams_application import Instance
 # The number of partitions of each topic, and its average number of records per second.
 TOPICS = {"orders": (12, 60), "payments": (6, 40), "page-views": (18, 220), "inventory": (6, 20), "shipments": (3, 5)}
 SHIPMENT_FIELDS = [
-    {"name": "order", "type": "string"}, {"name": "weight_grams", "type": "int"},
+    {"name": "order", "type": "string"},
+    {"name": "weight_grams", "type": "int"},
     {"name": "carrier", "type": "string", "default": "post"},
-    {"name": "tracking_url", "type": ["null", "string"], "default": None}]
+    {"name": "tracking_url", "type": ["null", "string"], "default": None},
+]
 WARM_UP_SECONDS = 90
 
 # Each entry has a name, a path, a query, and a selector that matches once the page has loaded.
@@ -43,9 +45,23 @@ PAGES = [
     ("diagnosis", ["groups", "fraud-detection"], {"tab": "diagnosis"}, ".card"),
     ("topology", ["groups", "search-terms"], {"tab": "topology"}, ".topology"),
     ("broker", ["brokers", 1], {}, "table"),
-    *((page, [page], {}, ".card") for page in (
-        "cluster", "brokers", "topics", "groups", "streams", "transactions", "schemas", "connectors", "acls", "users",
-        "quotas", "reassignments")),
+    *(
+        (page, [page], {}, ".card")
+        for page in (
+            "cluster",
+            "brokers",
+            "topics",
+            "groups",
+            "streams",
+            "transactions",
+            "schemas",
+            "connectors",
+            "acls",
+            "users",
+            "quotas",
+            "reassignments",
+        )
+    ),
 ]
 # The pictures in the documentation, with their themes.
 DOCUMENTED = {"failover": "light", "timeline": "dark", "records": "dark", "group": "light", "schema": "light"}
@@ -56,10 +72,15 @@ def shop_record(topic, generator, schema_id):
     if topic == "shipments":
         # Avro with the first two of SHIPMENT_FIELDS. Lengths and integers are zigzag-encoded.
         return order, struct.pack(">bib", 0, schema_id, 2 * len(order)) + order.encode() + b"\xc4\x13"
-    return order, json.dumps({
-        "customer": generator.choice(["amara", "bjorn", "chen", "dolores", "emeka", "farah"]),
-        "total": round(generator.uniform(5, 300), 2), "currency": "EUR", "express": generator.random() < 0.3,
-        "items": [{"sku": f"SKU-{generator.randrange(1000, 9999)}", "quantity": generator.randint(1, 4)}]})
+    return order, json.dumps(
+        {
+            "customer": generator.choice(["amara", "bjorn", "chen", "dolores", "emeka", "farah"]),
+            "total": round(generator.uniform(5, 300), 2),
+            "currency": "EUR",
+            "express": generator.random() < 0.3,
+            "items": [{"sku": f"SKU-{generator.randrange(1000, 9999)}", "quantity": generator.randint(1, 4)}],
+        }
+    )
 
 
 def send_traffic(cluster, schema_id, stopping):
@@ -69,7 +90,8 @@ def send_traffic(cluster, schema_id, stopping):
             for _ in range(round(rate / 2 * (1 + 0.3 * math.sin(time.monotonic() / 9)))):
                 key, value = shop_record(topic, generator, schema_id)
                 producer.produce(
-                    topic, value, key, headers={"source": "checkout", "trace-id": f"{generator.getrandbits(64):016x}"})
+                    topic, value, key, headers={"source": "checkout", "trace-id": f"{generator.getrandbits(64):016x}"}
+                )
         producer.poll(0)
     producer.purge()
 
@@ -81,22 +103,30 @@ def start_shop(stack, has_every_feature):
     for number, node in cluster.nodes.items():
         node.write_config(broker_rack=f"zone-{'abc'[number - 1]}")
     cluster.nodes[1].write_config(
-        schema_registry_listeners=registry, console_connect_urls=f"http://127.0.0.1:{cluster.port_base + 60}")
+        schema_registry_listeners=registry, console_connect_urls=f"http://127.0.0.1:{cluster.port_base + 60}"
+    )
     cluster.start()
     for topic, (partitions, _) in TOPICS.items():
         cluster.create_topic(topic, partitions)
-    schema_ids = [register_schema(registry, "shipments-value", {
-        "type": "record", "name": "Shipment", "namespace": "shop", "fields": SHIPMENT_FIELDS[:count]})
-        for count in (2, 3, 4)]
+    schema_ids = [
+        register_schema(
+            registry,
+            "shipments-value",
+            {"type": "record", "name": "Shipment", "namespace": "shop", "fields": SHIPMENT_FIELDS[:count]},
+        )
+        for count in (2, 3, 4)
+    ]
     stopping = threading.Event()
     traffic = threading.Thread(target=send_traffic, args=(cluster, schema_ids[0], stopping))
     traffic.start()
     stack.callback(traffic.join)
     stack.callback(stopping.set)
     for group, topics, records_per_poll, client in (
-            ("billing", ["orders", "payments"], 1000, "billing-1"),
-            ("billing", ["orders", "payments"], 1000, "billing-2"),
-            ("fraud-detection", ["payments"], 6, "fraud-1"), ("warehouse", ["orders", "inventory"], 1000, "picker-1")):
+        ("billing", ["orders", "payments"], 1000, "billing-1"),
+        ("billing", ["orders", "payments"], 1000, "billing-2"),
+        ("fraud-detection", ["payments"], 6, "fraud-1"),
+        ("warehouse", ["orders", "inventory"], 1000, "picker-1"),
+    ):
         stack.callback(Member(cluster, group, topics, records_per_poll, client_id=client).close)
     commit(cluster, ["nightly-export"], "page-views", [0] * TOPICS["page-views"][0])
     if has_every_feature:
@@ -105,24 +135,50 @@ def start_shop(stack, has_every_feature):
 
 
 def add_other_features(stack, cluster):
-    worker = StandaloneWorker(cluster, cluster.directory, cluster.port_base + 60,
-                              file_connector_directories=cluster.directory)
+    worker = StandaloneWorker(
+        cluster, cluster.directory, cluster.port_base + 60, file_connector_directories=cluster.directory
+    )
     stack.callback(worker.kill)
-    worker.start().create("inventory-archive", {
-        "connector.class": "FileStreamSink", "topics": "inventory", "file": os.path.join(cluster.directory, "archive"),
-        "key.converter": "StringConverter", "value.converter": "StringConverter"})
+    worker.start().create(
+        "inventory-archive",
+        {
+            "connector.class": "FileStreamSink",
+            "topics": "inventory",
+            "file": os.path.join(cluster.directory, "archive"),
+            "key.converter": "StringConverter",
+            "value.converter": "StringConverter",
+        },
+    )
     for topic in "search-terms-in", "search-terms-out":
         cluster.create_topic(topic, 2)
-    stack.callback(Instance("count", {"application.id": "search-terms", "bootstrap.servers": cluster.bootstrap,
-                                      "state.dir": os.path.join(cluster.directory, "state")}).kill)
+    stack.callback(
+        Instance(
+            "count",
+            {
+                "application.id": "search-terms",
+                "bootstrap.servers": cluster.bootstrap,
+                "state.dir": os.path.join(cluster.directory, "state"),
+            },
+        ).kill
+    )
     producer = Producer(client_settings(cluster, transactional_id="refunds-1", transaction_timeout_ms=900_000))
     producer.init_transactions(LIMIT)
     producer.begin_transaction()
     producer.produce("search-terms-out", "pending")
     producer.flush(LIMIT)
     for config in "SCRAM-SHA-512=[password=example]", "producer_byte_rate=10485760":
-        run("configs", "--bootstrap-server", cluster.bootstrap, "--alter", "--entity-type", "users",
-            "--entity-name", "checkout", "--add-config", config)
+        run(
+            "configs",
+            "--bootstrap-server",
+            cluster.bootstrap,
+            "--alter",
+            "--entity-type",
+            "users",
+            "--entity-name",
+            "checkout",
+            "--add-config",
+            config,
+        )
 
 
 def save(browser, name, directory):
@@ -131,8 +187,11 @@ def save(browser, name, directory):
         browser.prefer_theme(theme)
         browser.until("the theme", lambda: browser.count(f"[data-theme={theme}]"))
         path = f"{directory}/{name}-{theme}.png" if directory else f"{ROOT}/docs/images/console-{name}.png"
-        subprocess.run(["pngquant", "--nofs", "--force", "--output", path, "-"],
-                       input=browser.driver.get_screenshot_as_png(), check=True)
+        subprocess.run(
+            ["pngquant", "--nofs", "--force", "--output", path, "-"],
+            input=browser.driver.get_screenshot_as_png(),
+            check=True,
+        )
 
 
 def photograph(browser, cluster, directory):

@@ -39,16 +39,36 @@ class Server:
     def make_certificate(self, name, directory):
         """Creates NAME.key and a self-signed NAME.crt for 127.0.0.1, and returns the certificate's path."""
         key, certificate = (os.path.join(directory, f"{name}.{kind}") for kind in ("key", "crt"))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                        "-subj", "/CN=127.0.0.1", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key,
-                        "-out", certificate], check=True, capture_output=True)
+        subprocess.run(
+            [
+                "openssl",
+                "req",
+                "-x509",
+                "-newkey",
+                "ec",
+                "-pkeyopt",
+                "ec_paramgen_curve:P-256",
+                "-nodes",
+                "-subj",
+                "/CN=127.0.0.1",
+                "-addext",
+                "subjectAltName=IP:127.0.0.1",
+                "-keyout",
+                key,
+                "-out",
+                certificate,
+            ],
+            check=True,
+            capture_output=True,
+        )
         self.give(key)
         return certificate
 
     def launch(self, *command):
         with open(os.path.join(self.directory, "log"), "a") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, cwd=self.directory,
-                                            start_new_session=True, **self.owner)
+            self.process = subprocess.Popen(
+                command, stdout=log, stderr=log, cwd=self.directory, start_new_session=True, **self.owner
+            )
         eventually(self.is_ready, lambda: f"the database to start\n{self.log()[-2000:]}")
 
     def log(self):
@@ -82,48 +102,117 @@ class PostgreSQL(Server):
         self.bin = os.path.dirname(found[-1])
         self.data = os.path.join(self.directory, "data")
         # The unusual time zone shows whether the connectors set their own.
-        self.settings = {"wal_level": "logical", "fsync": "off", "listen_addresses": "127.0.0.1", "port": port,
-                         "unix_socket_directories": self.directory, "shared_buffers": "16MB",
-                         "max_replication_slots": 40, "max_wal_senders": 40, "TimeZone": "Asia/Kolkata",
-                         "autovacuum": "off", **settings}
+        self.settings = {
+            "wal_level": "logical",
+            "fsync": "off",
+            "listen_addresses": "127.0.0.1",
+            "port": port,
+            "unix_socket_directories": self.directory,
+            "shared_buffers": "16MB",
+            "max_replication_slots": 40,
+            "max_wal_senders": 40,
+            "TimeZone": "Asia/Kolkata",
+            "autovacuum": "off",
+            **settings,
+        }
         password = os.path.join(self.directory, "password")
         with open(password, "w") as file:
             file.write(PASSWORD)
-        subprocess.run([f"{self.bin}/initdb", "-D", self.data, "-U", "martlet", "--no-sync", "-E", "UTF8",
-                        "--locale=C", "--auth-local=trust", "--auth-host=scram-sha-256", f"--pwfile={password}"],
-                       check=True, capture_output=True, cwd=self.directory, timeout=300, **self.owner)
+        subprocess.run(
+            [
+                f"{self.bin}/initdb",
+                "-D",
+                self.data,
+                "-U",
+                "martlet",
+                "--no-sync",
+                "-E",
+                "UTF8",
+                "--locale=C",
+                "--auth-local=trust",
+                "--auth-host=scram-sha-256",
+                f"--pwfile={password}",
+            ],
+            check=True,
+            capture_output=True,
+            cwd=self.directory,
+            timeout=300,
+            **self.owner,
+        )
         self.start()
 
     def start(self):
         self.launch(f"{self.bin}/postgres", "-D", self.data, *(f"--{k}={v}" for k, v in self.settings.items()))
 
     def is_ready(self):
-        return subprocess.run([f"{self.bin}/pg_isready", "-q", "-h", self.directory, "-p", str(self.port),
-                               "-U", "martlet", "-d", "postgres"]).returncode == 0
+        return (
+            subprocess.run(
+                [
+                    f"{self.bin}/pg_isready",
+                    "-q",
+                    "-h",
+                    self.directory,
+                    "-p",
+                    str(self.port),
+                    "-U",
+                    "martlet",
+                    "-d",
+                    "postgres",
+                ]
+            ).returncode
+            == 0
+        )
 
     def kill(self):
         """Stops the server without a checkpoint, so that the next start performs crash recovery."""
         self.halt(signal.SIGQUIT)
 
     def client(self, database):
-        return [f"{self.bin}/psql", "-XqAt", "-F", "\t", "-P", "null=NULL", "-v", "ON_ERROR_STOP=1",
-                "-h", self.directory, "-p", str(self.port), "-U", "martlet", database]
+        return [
+            f"{self.bin}/psql",
+            "-XqAt",
+            "-F",
+            "\t",
+            "-P",
+            "null=NULL",
+            "-v",
+            "ON_ERROR_STOP=1",
+            "-h",
+            self.directory,
+            "-p",
+            str(self.port),
+            "-U",
+            "martlet",
+            database,
+        ]
 
     def sql(self, statements, database="postgres"):
         """Runs statements, and returns the rows of their results as lists of text."""
         options = "-c TimeZone=UTC -c DateStyle=ISO -c IntervalStyle=postgres -c bytea_output=hex"
-        return self.rows(self.client(database), statements,
-                         env={**os.environ, "PGOPTIONS": options, "PGCLIENTENCODING": "UTF8"})
+        return self.rows(
+            self.client(database), statements, env={**os.environ, "PGOPTIONS": options, "PGCLIENTENCODING": "UTF8"}
+        )
 
     def jdbc_settings(self, database="postgres"):
-        return {"connection.url": f"jdbc:postgresql://127.0.0.1:{self.port}/{database}",
-                "connection.user": "martlet", "connection.password": PASSWORD}
+        return {
+            "connection.url": f"jdbc:postgresql://127.0.0.1:{self.port}/{database}",
+            "connection.user": "martlet",
+            "connection.password": PASSWORD,
+        }
 
     def debezium_settings(self, database):
-        return {"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput",
-                "database.hostname": "127.0.0.1", "database.port": str(self.port), "database.user": "martlet",
-                "database.password": PASSWORD, "database.dbname": database, "topic.prefix": database,
-                "slot.name": database, "statistics.metrics.enabled": "false"}
+        return {
+            "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
+            "plugin.name": "pgoutput",
+            "database.hostname": "127.0.0.1",
+            "database.port": str(self.port),
+            "database.user": "martlet",
+            "database.password": PASSWORD,
+            "database.dbname": database,
+            "topic.prefix": database,
+            "slot.name": database,
+            "statistics.metrics.enabled": "false",
+        }
 
 
 class MariaDB(Server):
@@ -132,23 +221,51 @@ class MariaDB(Server):
     def __init__(self, port):
         super().__init__(port, "mysql")
         self.socket = os.path.join(self.directory, "socket")
-        self.options = ["--no-defaults", f"--datadir={self.directory}/data", "--innodb-buffer-pool-size=16M",
-                        "--innodb-log-file-size=8M", "--innodb-flush-method=fsync", "--character-set-server=utf8mb4"]
-        subprocess.run(["mariadb-install-db", *self.options, "--auth-root-authentication-method=normal",
-                        "--skip-test-db"], check=True, capture_output=True, cwd=self.directory, timeout=600,
-                       **self.owner)
+        self.options = [
+            "--no-defaults",
+            f"--datadir={self.directory}/data",
+            "--innodb-buffer-pool-size=16M",
+            "--innodb-log-file-size=8M",
+            "--innodb-flush-method=fsync",
+            "--character-set-server=utf8mb4",
+        ]
+        subprocess.run(
+            ["mariadb-install-db", *self.options, "--auth-root-authentication-method=normal", "--skip-test-db"],
+            check=True,
+            capture_output=True,
+            cwd=self.directory,
+            timeout=600,
+            **self.owner,
+        )
         self.start()
         password = PASSWORD.replace("'", "''")
-        self.sql(f"CREATE DATABASE test; CREATE USER martlet IDENTIFIED BY '{password}'; "
-                 "GRANT ALL ON *.* TO martlet", database="mysql")
+        self.sql(
+            f"CREATE DATABASE test; CREATE USER martlet IDENTIFIED BY '{password}'; GRANT ALL ON *.* TO martlet",
+            database="mysql",
+        )
 
     def start(self):
-        self.launch(shutil.which("mariadbd") or "/usr/sbin/mariadbd", *self.options, f"--port={self.port}",
-                    "--bind-address=127.0.0.1", f"--socket={self.socket}", "--default-time-zone=+05:30")
+        self.launch(
+            shutil.which("mariadbd") or "/usr/sbin/mariadbd",
+            *self.options,
+            f"--port={self.port}",
+            "--bind-address=127.0.0.1",
+            f"--socket={self.socket}",
+            "--default-time-zone=+05:30",
+        )
 
     def client(self, database):
-        return ["mariadb", "--no-defaults", "-BNr", "-u", "root", "-S", self.socket,
-                "--default-character-set=utf8mb4", database]
+        return [
+            "mariadb",
+            "--no-defaults",
+            "-BNr",
+            "-u",
+            "root",
+            "-S",
+            self.socket,
+            "--default-character-set=utf8mb4",
+            database,
+        ]
 
     def is_ready(self):
         return subprocess.run(self.client("mysql"), input=b"", capture_output=True).returncode == 0
@@ -160,8 +277,11 @@ class MariaDB(Server):
         return self.rows(self.client(database), f"SET time_zone = '+00:00'; {statements}")
 
     def jdbc_settings(self):
-        return {"connection.url": f"jdbc:mariadb://127.0.0.1:{self.port}/test",
-                "connection.user": "martlet", "connection.password": PASSWORD}
+        return {
+            "connection.url": f"jdbc:mariadb://127.0.0.1:{self.port}/test",
+            "connection.user": "martlet",
+            "connection.password": PASSWORD,
+        }
 
 
 class SQLite:
@@ -173,8 +293,11 @@ class SQLite:
     def sql(self, statements):
         connection = sqlite3.connect(self.path, timeout=60, isolation_level=None)
         try:
-            return [["NULL" if value is None else str(value) for value in row]
-                    for statement in statements.split(";") for row in connection.execute(statement)]
+            return [
+                ["NULL" if value is None else str(value) for value in row]
+                for statement in statements.split(";")
+                for row in connection.execute(statement)
+            ]
         except sqlite3.Error as error:
             raise AssertionError(f"{statements}\n{error}") from None
         finally:

@@ -31,8 +31,15 @@ def rebalance(cluster):
     """Runs a preferred leader election, so that every node leads a partition."""
     from cluster import run
 
-    run("leader-election", "--bootstrap-server", cluster.bootstrap, "--election-type", "preferred",
-        "--all-topic-partitions", check=False)
+    run(
+        "leader-election",
+        "--bootstrap-server",
+        cluster.bootstrap,
+        "--election-type",
+        "preferred",
+        "--all-topic-partitions",
+        check=False,
+    )
 
 
 def trial(cluster, kind):
@@ -70,8 +77,7 @@ def main():
                 gap, load = trial(cluster, kind)
                 gaps.append(gap)
                 loads.append(load)
-            print(f"{kind:22} {max(gaps):8.3f} {statistics.median(gaps):9.3f}  {len(gaps)}",
-                  flush=True)
+            print(f"{kind:22} {max(gaps):8.3f} {statistics.median(gaps):9.3f}  {len(gaps)}", flush=True)
         print(dict(check(cluster.bootstrap, loads)))
 
 

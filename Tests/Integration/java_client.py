@@ -29,8 +29,19 @@ def classes(folder):
     directory = tempfile.mkdtemp(prefix="martlet-java-")
     atexit.register(shutil.rmtree, directory, ignore_errors=True)
     subprocess.run(
-        ["javac", "-Xlint:all", "-Werror", "-cp", os.path.join(JARS, "*"), "-d", directory,
-         *glob.glob(os.path.join(folder, "*.java"))], check=True, timeout=120)
+        [
+            "javac",
+            "-Xlint:all",
+            "-Werror",
+            "-cp",
+            os.path.join(JARS, "*"),
+            "-d",
+            directory,
+            *glob.glob(os.path.join(folder, "*.java")),
+        ],
+        check=True,
+        timeout=120,
+    )
     return directory
 
 

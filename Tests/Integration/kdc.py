@@ -25,8 +25,12 @@ class KDC:
         os.makedirs(directory)
         self.config = self.path("krb5.conf")
         self.environment = {
-            **os.environ, "PATH": PATH, "KRB5_CONFIG": self.config, "KRB5_KDC_PROFILE": os.devnull,
-            "KRB5CCNAME": self.path("default.cache")}
+            **os.environ,
+            "PATH": PATH,
+            "KRB5_CONFIG": self.config,
+            "KRB5_KDC_PROFILE": os.devnull,
+            "KRB5CCNAME": self.path("default.cache"),
+        }
         with open(self.config, "w") as file:
             file.write(f"""
 [libdefaults]
@@ -82,11 +86,14 @@ class KDC:
         self.run("kadmin.local", "ktadd", "-k", self.keytab(principal), principal)
 
     def jaas(self, principal, keytab_of=None):
-        return ("com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
-                f'keyTab="{self.keytab(keytab_of or principal)}" principal="{principal}@{REALM}";')
+        return (
+            "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
+            f'keyTab="{self.keytab(keytab_of or principal)}" principal="{principal}@{REALM}";'
+        )
 
     def tickets_issued(self, principal, request="AS_REQ"):
         """Returns how many ticket-granting tickets the principal has obtained, or renewed if `request` is TGS_REQ."""
         with open(self.path("kdc.log")) as log:
-            return sum(request in line and "ISSUE" in line and f" {principal}@{REALM} for krbtgt/" in line
-                       for line in log)
+            return sum(
+                request in line and "ISSUE" in line and f" {principal}@{REALM} for krbtgt/" in line for line in log
+            )

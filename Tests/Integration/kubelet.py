@@ -65,8 +65,10 @@ class Pod:
         self.name = f"{stateful_set['metadata']['name']}-{ordinal}"
         self.host = f"{self.name}.{stateful_set['spec']['serviceName']}.{kubelet.domain}"
         self.service = kubelet.find("Service", stateful_set["spec"]["serviceName"])
-        self.labels = {**stateful_set["spec"]["template"]["metadata"]["labels"],
-                       "statefulset.kubernetes.io/pod-name": self.name}
+        self.labels = {
+            **stateful_set["spec"]["template"]["metadata"]["labels"],
+            "statefulset.kubernetes.io/pod-name": self.name,
+        }
         self.spec = stateful_set["spec"]["template"]["spec"]
         (self.container,) = self.spec["containers"]
         self.node = f"worker-{ordinal}"
@@ -99,15 +101,20 @@ class Pod:
             return self.kubelet.secrets[volume["secret"]["secretName"]]
         if "projected" in volume:
             token, authority = volume["projected"]["sources"]
-            return {token["serviceAccountToken"]["path"]: self.kubelet.token(self.spec["serviceAccountName"]),
-                    authority["configMap"]["items"][0]["path"]: read(self.kubelet.api_certificates.authority)}
+            return {
+                token["serviceAccountToken"]["path"]: self.kubelet.token(self.spec["serviceAccountName"]),
+                authority["configMap"]["items"][0]["path"]: read(self.kubelet.api_certificates.authority),
+            }
         assert "emptyDir" in volume, volume
         return {}
 
     def launch(self, container, volumes):
         fields = {"metadata.name": self.name, "spec.nodeName": self.node}
-        environment = {"PATH": f"{self.kubelet.directory}/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-                       "KUBERNETES_SERVICE_HOST": GATEWAY, "KUBERNETES_SERVICE_PORT": "6443"}
+        environment = {
+            "PATH": f"{self.kubelet.directory}/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+            "KUBERNETES_SERVICE_HOST": GATEWAY,
+            "KUBERNETES_SERVICE_PORT": "6443",
+        }
         for entry in container["env"]:
             environment[entry["name"]] = entry.get("value") or fields[entry["valueFrom"]["fieldRef"]["fieldPath"]]
         steps = [f"hostname {self.name}"] + [f"mount -t tmpfs none {root}" for root in MOUNT_ROOTS]
@@ -120,7 +127,11 @@ class Pod:
         with open(self.log, "ab") as log:
             return subprocess.Popen(
                 ["ip", "netns", "exec", self.network, "unshare", "--uts", "sh", "-c", " && ".join(steps)],
-                env=environment, stdout=log, stderr=log, cwd="/")
+                env=environment,
+                stdout=log,
+                stderr=log,
+                cwd="/",
+            )
 
     def port(self, name):
         (number,) = [port["containerPort"] for port in self.container["ports"] if port["name"] == name]
@@ -159,8 +170,12 @@ class Kubelet:
         os.symlink(BINARY, os.path.join(directory, "bin", "martlet"))
         write(self.hosts, "")
         shell(f"{SETUP} && mount --bind {self.hosts} /etc/hosts")
-        self.pods = [Pod(self, each, ordinal) for each in manifests if each["kind"] == "StatefulSet"
-                     for ordinal in range(each["spec"]["replicas"])]
+        self.pods = [
+            Pod(self, each, ordinal)
+            for each in manifests
+            if each["kind"] == "StatefulSet"
+            for ordinal in range(each["spec"]["replicas"])
+        ]
         self.api_certificates = Certificates(os.path.join(directory, "api"))
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(self.api_certificates.make("api", names=f"IP:{GATEWAY}"))
@@ -187,9 +202,11 @@ class Kubelet:
         """Returns the name and the address of a new network namespace. No address is used twice."""
         self.networks += 1
         name, address = f"p{self.networks}", f"10.77.0.{self.networks}"
-        shell(f"ip netns add {name} && ip link add v{name} type veth peer name eth0 netns {name} "
-              f"&& ip link set v{name} master br0 up && ip -n {name} addr add {address}/24 dev eth0 "
-              f"&& ip -n {name} link set eth0 up && ip -n {name} link set lo up")
+        shell(
+            f"ip netns add {name} && ip link add v{name} type veth peer name eth0 netns {name} "
+            f"&& ip link set v{name} master br0 up && ip -n {name} addr add {address}/24 dev eth0 "
+            f"&& ip -n {name} link set eth0 up && ip -n {name} link set lo up"
+        )
         return name, address
 
     def publish_names(self):
@@ -197,8 +214,11 @@ class Kubelet:
         lines = ["127.0.0.1 localhost", f"{GATEWAY} gateway"]
         for pod in filter(lambda pod: pod.address, self.pods):
             service = pod.service["spec"]
-            if (service.get("clusterIP") == "None" and service.get("publishNotReadyAddresses")
-                    and matches(service["selector"], pod.labels)):
+            if (
+                service.get("clusterIP") == "None"
+                and service.get("publishNotReadyAddresses")
+                and matches(service["selector"], pod.labels)
+            ):
                 lines.append(f"{pod.address} {pod.host} {pod.name}")
             for each in self.manifests:
                 if each["kind"] == "Service" and matches(each["spec"]["selector"], pod.labels):

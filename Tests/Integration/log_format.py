@@ -12,7 +12,8 @@ DEBUG_FORMAT = re.compile(
     rf"(?<![\w./-])(?:_Martlet_?)?(?:{MODULES})\.[A-Z]\w*[.(]"  # _MartletPorts.CloseReason.closedByPeer
     r"|\bOptional\(|\(rawValue: "
     r"|\d\.\d+(?:e-?\d+)? seconds"  # a Duration
-    r"|=-?\d+\.\d+(?:e-?\d+)?(?: |$)")  # a Double
+    r"|=-?\d+\.\d+(?:e-?\d+)?(?: |$)"
+)  # a Double
 
 
 def offending_lines(lines):

@@ -18,8 +18,11 @@ PASSWORDS = {"ann": "ann-secret", "bob": "bob=secret, with signs"}
 
 
 def plain(user, password, *more):
-    return (f'{PACKAGE}.plain.PlainLoginModule required username="{user}" password="{password}"'
-            + "".join(f' {option}' for option in more) + ";")
+    return (
+        f'{PACKAGE}.plain.PlainLoginModule required username="{user}" password="{password}"'
+        + "".join(f" {option}" for option in more)
+        + ";"
+    )
 
 
 def scram(user, password, *more):
@@ -33,6 +36,7 @@ def in_base64(data):
 def sasl_exchange(port, mechanism, token):
     """Sends one SASL token, acknowledges an error challenge if there is one, and returns the final error code."""
     with socket.create_connection(("localhost", port), timeout=60) as connection, connection.makefile("rb") as stream:
+
         def call(key, version, body):
             request = struct.pack(">hhih", key, version, 1, 0) + body
             connection.sendall(struct.pack(">i", len(request)) + request)
@@ -54,7 +58,8 @@ class TokenIssuer:
         self.keys = os.path.join(directory, "jwks.json")
         subprocess.run(["openssl", "genrsa", "-out", self.key, "2048"], check=True, capture_output=True)
         output = subprocess.run(
-            ["openssl", "rsa", "-in", self.key, "-noout", "-modulus"], check=True, capture_output=True, text=True)
+            ["openssl", "rsa", "-in", self.key, "-noout", "-modulus"], check=True, capture_output=True, text=True
+        )
         modulus = in_base64(bytes.fromhex(output.stdout.strip().split("=")[1]))
         with open(self.keys, "w") as file:
             json.dump({"keys": [{"kty": "RSA", "kid": key_id, "use": "sig", "n": modulus, "e": "AQAB"}]}, file)
@@ -65,7 +70,8 @@ class TokenIssuer:
         header = {"alg": "RS256", "kid": self.key_id}
         text = ".".join(in_base64(json.dumps(part).encode()) for part in (header, claims))
         signed = subprocess.run(
-            ["openssl", "dgst", "-sha256", "-sign", self.key], input=text.encode(), check=True, capture_output=True)
+            ["openssl", "dgst", "-sha256", "-sign", self.key], input=text.encode(), check=True, capture_output=True
+        )
         return f"{text}.{in_base64(signed.stdout)}"
 
 
@@ -77,26 +83,33 @@ class LoginCluster(Cluster):
         own = (scram if mechanism.startswith("SCRAM") else plain)(*NODE)
         users = {**PASSWORDS, NODE[0]: NODE[1]}
         reported = "".join(f' user_{user}="{password}"' for user, password in users.items())
-        super().__init__(nodes, **{
-            "listener.security.protocol.map": f"SASL:{self.protocol},CONTROLLER:{self.protocol}",
-            "inter.broker.listener.name": "SASL",
-            "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
-            "listener.name.controller.sasl.enabled.mechanisms": mechanism,
-            "sasl.mechanism.inter.broker.protocol": mechanism,
-            "sasl.mechanism.controller.protocol": mechanism,
-            "listener.name.sasl.plain.sasl.jaas.config": plain(*NODE).replace(";", reported + ";"),
-            "listener.name.controller.plain.sasl.jaas.config": plain(*NODE).replace(";", reported + ";"),
-            f"listener.name.sasl.{mechanism.lower()}.sasl.jaas.config": own.replace(";", reported + ";"),
-            f"listener.name.controller.{mechanism.lower()}.sasl.jaas.config": own.replace(";", reported + ";"),
-            "sasl.oauthbearer.expected.issuer": "https://id.example",
-            "sasl.oauthbearer.expected.audience": "kafka",
-            **properties})
+        super().__init__(
+            nodes,
+            **{
+                "listener.security.protocol.map": f"SASL:{self.protocol},CONTROLLER:{self.protocol}",
+                "inter.broker.listener.name": "SASL",
+                "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
+                "listener.name.controller.sasl.enabled.mechanisms": mechanism,
+                "sasl.mechanism.inter.broker.protocol": mechanism,
+                "sasl.mechanism.controller.protocol": mechanism,
+                "listener.name.sasl.plain.sasl.jaas.config": plain(*NODE).replace(";", reported + ";"),
+                "listener.name.controller.plain.sasl.jaas.config": plain(*NODE).replace(";", reported + ";"),
+                f"listener.name.sasl.{mechanism.lower()}.sasl.jaas.config": own.replace(";", reported + ";"),
+                f"listener.name.controller.{mechanism.lower()}.sasl.jaas.config": own.replace(";", reported + ";"),
+                "sasl.oauthbearer.expected.issuer": "https://id.example",
+                "sasl.oauthbearer.expected.audience": "kafka",
+                **properties,
+            },
+        )
         self.tokens = TokenIssuer(self.directory)
         self.certificates = Certificates(os.path.join(self.directory, "certificates")) if encrypted else None
         for node in self.nodes.values():
-            node.write_config(**{
-                "listeners": node.properties["listeners"].replace("PLAINTEXT://", "SASL://"),
-                "sasl.oauthbearer.jwks.endpoint.url": f"file://{self.tokens.keys}"})
+            node.write_config(
+                **{
+                    "listeners": node.properties["listeners"].replace("PLAINTEXT://", "SASL://"),
+                    "sasl.oauthbearer.jwks.endpoint.url": f"file://{self.tokens.keys}",
+                }
+            )
             if encrypted:
                 self.certificates.make(f"node-{node.number}")
                 node.write_config(**self.certificates.node(f"node-{node.number}"))
@@ -117,11 +130,19 @@ class LoginCluster(Cluster):
         with open(path, "w") as file:
             file.write(
                 f"security.protocol={self.protocol}\nsasl.mechanism={mechanism}\n"
-                f"sasl.jaas.config={jaas(user, PASSWORDS.get(user, '') if password is None else password)}\n")
+                f"sasl.jaas.config={jaas(user, PASSWORDS.get(user, '') if password is None else password)}\n"
+            )
             if self.certificates:
                 file.write(f"ssl.truststore.type=PEM\nssl.truststore.location={self.certificates.authority}\n")
         return path
 
     def tool(self, name, *arguments, user="ann", password=None, mechanism="PLAIN", **more):
-        return run(name, "--bootstrap-server", self.bootstrap, "--command-config",
-                   self.properties(user, password, mechanism), *arguments, **more)
+        return run(
+            name,
+            "--bootstrap-server",
+            self.bootstrap,
+            "--command-config",
+            self.properties(user, password, mechanism),
+            *arguments,
+            **more,
+        )

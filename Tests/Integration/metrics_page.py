@@ -56,14 +56,27 @@ class MetricsTestCase(unittest.TestCase):
         producer.list_topics(topic, TIMEOUT)
         now, errors = time.time(), []
         for age in ages:
-            producer.produce(topic, b"record", partition=partition, timestamp=int((now - age) * 1000),
-                             on_delivery=lambda error, _: errors.append(error))
+            producer.produce(
+                topic,
+                b"record",
+                partition=partition,
+                timestamp=int((now - age) * 1000),
+                on_delivery=lambda error, _: errors.append(error),
+            )
         producer.flush(TIMEOUT)
         self.assertEqual(errors, [None] * len(ages))
 
     def consumer(self, group, **settings):
-        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": group, "log_level": 0,
-                             "enable.auto.commit": False, "auto.offset.reset": "earliest", **settings})
+        consumer = Consumer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "group.id": group,
+                "log_level": 0,
+                "enable.auto.commit": False,
+                "auto.offset.reset": "earliest",
+                **settings,
+            }
+        )
         self.addCleanup(consumer.close)
         return consumer
 

@@ -17,21 +17,41 @@ from cluster_state import read_partition
 from databases import eventually
 
 ONE_WAY = ["--clusters", "B"]
-REPLICATED = ("checkpoints.topic", "heartbeats.topic", "offset-syncs.topic", "offset.storage", "status.storage",
-              "config.storage")
-PERIODIC = ("sync.group.offsets", "emit.checkpoints", "refresh.groups", "refresh.topics", "sync.topic.configs",
-            "sync.topic.acls")
+REPLICATED = (
+    "checkpoints.topic",
+    "heartbeats.topic",
+    "offset-syncs.topic",
+    "offset.storage",
+    "status.storage",
+    "config.storage",
+)
+PERIODIC = (
+    "sync.group.offsets",
+    "emit.checkpoints",
+    "refresh.groups",
+    "refresh.topics",
+    "sync.topic.configs",
+    "sync.topic.acls",
+)
 
 
 def flow_settings(a, b):
     """Returns the settings of a fast flow from A to B, for two clusters with one broker each."""
     worker = {"offset.flush.interval.ms": 300, "heartbeat.interval.ms": 500, "session.timeout.ms": 6000}
-    return {"clusters": "A, B", "A.bootstrap.servers": a, "B.bootstrap.servers": b, "A->B.enabled": "true",
-            "replication.factor": 1, "offset.storage.partitions": 1, "status.storage.partitions": 1,
-            "sync.group.offsets.enabled": "true", "task.shutdown.graceful.timeout.ms": 30000,
-            **{f"{topic}.replication.factor": 1 for topic in REPLICATED},
-            **{f"{work}.interval.seconds": 1 for work in PERIODIC},
-            **{f"{alias}.{name}": value for alias in "AB" for name, value in worker.items()}}
+    return {
+        "clusters": "A, B",
+        "A.bootstrap.servers": a,
+        "B.bootstrap.servers": b,
+        "A->B.enabled": "true",
+        "replication.factor": 1,
+        "offset.storage.partitions": 1,
+        "status.storage.partitions": 1,
+        "sync.group.offsets.enabled": "true",
+        "task.shutdown.graceful.timeout.ms": 30000,
+        **{f"{topic}.replication.factor": 1 for topic in REPLICATED},
+        **{f"{work}.interval.seconds": 1 for work in PERIODIC},
+        **{f"{alias}.{name}": value for alias in "AB" for name, value in worker.items()},
+    }
 
 
 class MirrorMaker:
@@ -73,9 +93,11 @@ class MirrorMaker:
 
     def wait(self, what, condition):
         """Waits for a condition while the process runs, and returns its result."""
+
         def check():
             assert self.process.poll() is None, f"MirrorMaker exited\n{self.log()[-5000:]}"
             return condition()
+
         return eventually(check, lambda: f"{what}\n{self.log()[-5000:]}")
 
     def wait_for_log(self, text):

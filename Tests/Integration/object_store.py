@@ -17,7 +17,8 @@ INSTALLED = os.path.join(os.path.dirname(__file__), "..", "..", ".build", "seawe
 WEED = shutil.which("weed") or shutil.which("weed", path=INSTALLED)
 ACCESS_KEY, SECRET_KEY, BUCKET = "martlet", "s3cret/+key", "archive"
 needs_seaweedfs = unittest.skipUnless(
-    WEED, "SeaweedFS is not installed. Put `weed` on the PATH, or run `make deps` with micromamba")
+    WEED, "SeaweedFS is not installed. Put `weed` on the PATH, or run `make deps` with micromamba"
+)
 
 
 def exchange(port, method, path, body=None, headers=None):
@@ -38,27 +39,53 @@ class SeaweedFS:
         assert WEED, "SeaweedFS is not installed. `make deps` installs it if micromamba is on the PATH"
         self.port, self.filer_port = port, port + 2
         self.directory = tempfile.mkdtemp(prefix="martlet-s3-")
-        identity = {"name": "test", "credentials": [{"accessKey": ACCESS_KEY, "secretKey": SECRET_KEY}],
-                    "actions": ["Read", "Write", "List"]}
+        identity = {
+            "name": "test",
+            "credentials": [{"accessKey": ACCESS_KEY, "secretKey": SECRET_KEY}],
+            "actions": ["Read", "Write", "List"],
+        }
         with open(os.path.join(self.directory, "s3.json"), "w") as file:
             json.dump({"identities": [identity]}, file)
-        ports = [f"-{name}.port{suffix}={port + 2 * index + bool(suffix)}"
-                 for index, name in enumerate(["s3", "filer", "master", "volume"]) for suffix in ("", ".grpc")]
+        ports = [
+            f"-{name}.port{suffix}={port + 2 * index + bool(suffix)}"
+            for index, name in enumerate(["s3", "filer", "master", "volume"])
+            for suffix in ("", ".grpc")
+        ]
         with open(os.path.join(self.directory, "log"), "w") as log:
             self.process = subprocess.Popen(
-                [WEED, "server", "-s3", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-s3.config=s3.json",
-                 "-s3.port.iceberg=0", "-master.volumeSizeLimitMB=64", "-volume.max=50", "-volume.minFreeSpace=0",
-                 "-master.telemetry=false", "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock", *ports],
-                cwd=self.directory, stdout=log, stderr=log)
+                [
+                    WEED,
+                    "server",
+                    "-s3",
+                    "-dir=.",
+                    "-ip=127.0.0.1",
+                    "-ip.bind=127.0.0.1",
+                    "-s3.config=s3.json",
+                    "-s3.port.iceberg=0",
+                    "-master.volumeSizeLimitMB=64",
+                    "-volume.max=50",
+                    "-volume.minFreeSpace=0",
+                    "-master.telemetry=false",
+                    "-s3.localSocket=s3.sock",
+                    "-filer.localSocket=filer.sock",
+                    *ports,
+                ],
+                cwd=self.directory,
+                stdout=log,
+                stderr=log,
+            )
 
     def wait_until_ready(self):
         def is_ready():
             assert self.process.poll() is None, open(os.path.join(self.directory, "log")).read()[-3000:]
             try:
-                return (exchange(self.filer_port, "PUT", f"/buckets/{BUCKET}/ready", b"x")[0] == 201
-                        and exchange(self.port, "GET", "/")[0] < 500)
+                return (
+                    exchange(self.filer_port, "PUT", f"/buckets/{BUCKET}/ready", b"x")[0] == 201
+                    and exchange(self.port, "GET", "/")[0] < 500
+                )
             except OSError:
                 return False
+
         eventually(is_ready, "SeaweedFS to start", timeout=300)
 
     def stop(self):

@@ -100,8 +100,14 @@ class Page(unittest.TestCase):
         output = os.path.join(self.directory, "output")
         with open(output, "wb") as file:
             process = subprocess.Popen(
-                arguments, stdin=subprocess.DEVNULL, stdout=file, stderr=file, cwd=self.directory,
-                start_new_session=True, **more)
+                arguments,
+                stdin=subprocess.DEVNULL,
+                stdout=file,
+                stderr=file,
+                cwd=self.directory,
+                start_new_session=True,
+                **more,
+            )
 
         def end():
             # The group may still have members after its first process has exited.
@@ -134,16 +140,21 @@ class Page(unittest.TestCase):
         with open(path, "w") as file:
             file.write(script)
         done = subprocess.run(
-            ["bash", "-euo", "pipefail", path], cwd=self.directory, capture_output=True, text=True,
-            timeout=timeout, stdin=subprocess.DEVNULL, **more)
+            ["bash", "-euo", "pipefail", path],
+            cwd=self.directory,
+            capture_output=True,
+            text=True,
+            timeout=timeout,
+            stdin=subprocess.DEVNULL,
+            **more,
+        )
         self.assertEqual(done.returncode, 0, f"{script}\n{done.stdout}{done.stderr}")
         return done.stdout
 
     def up(self, base, *more, directory=None):
         """Runs `martlet up` and returns its process once the cluster is ready."""
         directory = directory or os.path.join(self.directory, f"up-{base}")
-        process, output = self.background(
-            [BINARY, "up", "--base-port", str(base), "--dir", directory, *more])
+        process, output = self.background([BINARY, "up", "--base-port", str(base), "--dir", directory, *more])
 
         def serves():
             with open(output, errors="replace") as file:

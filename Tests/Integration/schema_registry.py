@@ -14,7 +14,10 @@ from cluster import BINARY, PORT_BASE
 LIMIT = 60
 # Broker settings with which a group forms at once and accepts short sessions.
 FAST_GROUPS = {
-    "group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 1, "group.min.session.timeout.ms": 1000}
+    "group.initial.rebalance.delay.ms": 0,
+    "offsets.topic.num.partitions": 1,
+    "group.min.session.timeout.ms": 1000,
+}
 
 
 def registry_port(number):
@@ -23,8 +26,13 @@ def registry_port(number):
 
 def record_schema(name, *fields):
     """Returns an Avro record. A field is a name, for a string field, or a complete field."""
-    return json.dumps({"type": "record", "name": name, "fields": [
-        {"name": field, "type": "string"} if isinstance(field, str) else field for field in fields]})
+    return json.dumps(
+        {
+            "type": "record",
+            "name": name,
+            "fields": [{"name": field, "type": "string"} if isinstance(field, str) else field for field in fields],
+        }
+    )
 
 
 def wait_until(condition, what):
@@ -44,17 +52,26 @@ class Rest:
 
     def call(self, method, path, body=None, **headers):
         """Returns the status and the decoded body."""
-        connection = (http.client.HTTPSConnection("localhost", self.port, timeout=LIMIT, context=self.tls) if self.tls
-                      else http.client.HTTPConnection("127.0.0.1", self.port, timeout=LIMIT))
-        headers = {"Content-Type": "application/vnd.schemaregistry.v1+json",
-                   **{name.replace("_", "-"): value for name, value in headers.items()}}
+        connection = (
+            http.client.HTTPSConnection("localhost", self.port, timeout=LIMIT, context=self.tls)
+            if self.tls
+            else http.client.HTTPConnection("127.0.0.1", self.port, timeout=LIMIT)
+        )
+        headers = {
+            "Content-Type": "application/vnd.schemaregistry.v1+json",
+            **{name.replace("_", "-"): value for name, value in headers.items()},
+        }
         if self.user:
             headers["Authorization"] = "Basic " + base64.b64encode(self.user.encode()).decode()
         try:
-            connection.request(method, path, body if body is None or isinstance(body, bytes) else json.dumps(body), headers)
+            connection.request(
+                method, path, body if body is None or isinstance(body, bytes) else json.dumps(body), headers
+            )
             response = connection.getresponse()
             data = response.read()
-            return response.status, json.loads(data) if "json" in response.getheader("Content-Type", "") and data else data
+            return response.status, json.loads(data) if "json" in response.getheader(
+                "Content-Type", ""
+            ) and data else data
         finally:
             connection.close()
 
@@ -66,7 +83,9 @@ class Rest:
     def error(self, method, path, body=None, **headers):
         """Returns the error code of a request that must fail."""
         status, result = self.call(method, path, body, **headers)
-        assert status >= 400 and str(result["error_code"]).startswith(str(status)), f"{method} {path}: {status} {result}"
+        assert status >= 400 and str(result["error_code"]).startswith(str(status)), (
+            f"{method} {path}: {status} {result}"
+        )
         return result["error_code"]
 
     def register(self, subject, schema, **members):
@@ -87,8 +106,11 @@ class Registry(Rest):
         super().__init__(registry_port(number), user, tls)
         self.file = os.path.join(cluster.directory, f"registry-{number}.properties")
         self.log = os.path.join(cluster.directory, f"registry-{number}.log")
-        settings = {"listeners": self.url, "kafkastore.bootstrap.servers": cluster.bootstrap,
-                    **{name.replace("_", "."): value for name, value in properties.items()}}
+        settings = {
+            "listeners": self.url,
+            "kafkastore.bootstrap.servers": cluster.bootstrap,
+            **{name.replace("_", "."): value for name, value in properties.items()},
+        }
         with open(self.file, "w") as file:
             file.writelines(f"{name}={value}\n" for name, value in settings.items())
         self.process = None

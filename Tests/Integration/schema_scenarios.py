@@ -15,8 +15,11 @@ TIMEOUT_SECONDS = 180
 def schema(kind, text, references=None, is_new=True):
     """Returns a schema for a request. `references` maps names to texts, dependencies first."""
     return {
-        "type": kind, "text": text if isinstance(text, str) else json.dumps(text), "isNew": is_new,
-        "references": [{"name": name, "text": body} for name, body in (references or {}).items()]}
+        "type": kind,
+        "text": text if isinstance(text, str) else json.dumps(text),
+        "isNew": is_new,
+        "references": [{"name": name, "text": body} for name, body in (references or {}).items()],
+    }
 
 
 def mutate(random, data, alphabet):

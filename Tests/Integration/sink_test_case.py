@@ -9,8 +9,11 @@ from object_store import Endpoint
 from standalone_worker import StandaloneWorker, WorkerTestCase
 
 STRINGS = {"key.converter": "StringConverter", "value.converter": "StringConverter"}
-PLAIN_JSON = {"key.converter": "StringConverter", "value.converter": "JsonConverter",
-              "value.converter.schemas.enable": "false"}
+PLAIN_JSON = {
+    "key.converter": "StringConverter",
+    "value.converter": "JsonConverter",
+    "value.converter.schemas.enable": "false",
+}
 DEAD_LETTERS = {"errors.tolerance": "all", "errors.deadletterqueue.topic.replication.factor": "1"}
 
 
@@ -22,16 +25,26 @@ class SinkTestCase(WorkerTestCase):
     @classmethod
     def make_worker(cls):
         # The session timeout determines how long a killed worker keeps its partitions.
-        return StandaloneWorker(cls.cluster, cls.directory, cls.cluster.port_base + 60,
-                                file_connector_directories=f"{cls.directory}/files", consumer_session_timeout_ms=6000,
-                                consumer_heartbeat_interval_ms=1000)
+        return StandaloneWorker(
+            cls.cluster,
+            cls.directory,
+            cls.cluster.port_base + 60,
+            file_connector_directories=f"{cls.directory}/files",
+            consumer_session_timeout_ms=6000,
+            consumer_heartbeat_interval_ms=1000,
+        )
 
     def produce(self, topic, values, key=None, timestamps=None):
         """Produces to partition 0. A dictionary is written as JSON."""
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0, "enable.idempotence": True})
         for index, value in enumerate(values):
-            producer.produce(topic, json.dumps(value) if isinstance(value, dict) else value, key, partition=0,
-                             timestamp=timestamps[index] if timestamps else 0)
+            producer.produce(
+                topic,
+                json.dumps(value) if isinstance(value, dict) else value,
+                key,
+                partition=0,
+                timestamp=timestamps[index] if timestamps else 0,
+            )
         self.assertEqual(producer.flush(120), 0)
 
     def endpoint(self, respond):
@@ -53,7 +66,10 @@ class SinkTestCase(WorkerTestCase):
     def set_offsets(self, name, offsets=None):
         """Stops the connector, replaces or resets its offsets, and resumes it."""
         self.worker.request("PUT", f"/connectors/{name}/stop")
-        change = ("PATCH", f"/connectors/{name}/offsets", {"offsets": offsets}) if offsets else (
-            "DELETE", f"/connectors/{name}/offsets")
+        change = (
+            ("PATCH", f"/connectors/{name}/offsets", {"offsets": offsets})
+            if offsets
+            else ("DELETE", f"/connectors/{name}/offsets")
+        )
         eventually(lambda: self.worker.request(*change)[0] == 200, "the offsets to change")
         self.worker.request("PUT", f"/connectors/{name}/resume")

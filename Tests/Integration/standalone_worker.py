@@ -24,10 +24,15 @@ class StandaloneWorker:
         self.config = os.path.join(directory, f"worker-{port}.properties")
         self.log_path = os.path.join(directory, f"worker-{port}.log")
         converter = "org.apache.kafka.connect.json.JsonConverter"
-        settings = {"bootstrap.servers": cluster.bootstrap, "listeners": f"http://127.0.0.1:{port}",
-                    "key.converter": converter, "value.converter": converter, "offset.flush.interval.ms": 300,
-                    "offset.storage.file.filename": os.path.join(directory, "offsets"),
-                    **{name.replace("_", "."): value for name, value in properties.items()}}
+        settings = {
+            "bootstrap.servers": cluster.bootstrap,
+            "listeners": f"http://127.0.0.1:{port}",
+            "key.converter": converter,
+            "value.converter": converter,
+            "offset.flush.interval.ms": 300,
+            "offset.storage.file.filename": os.path.join(directory, "offsets"),
+            **{name.replace("_", "."): value for name, value in properties.items()},
+        }
         with open(self.config, "w") as file:
             file.writelines(f"{name}={value}\n" for name, value in settings.items() if value is not None)
 
@@ -58,8 +63,12 @@ class StandaloneWorker:
 
     def request(self, method, path, body=None):
         """Returns the status and the parsed body of the response."""
-        request = urllib.request.Request(self.url + path, method=method, headers=self.headers,
-                                         data=None if body is None else json.dumps(body).encode())
+        request = urllib.request.Request(
+            self.url + path,
+            method=method,
+            headers=self.headers,
+            data=None if body is None else json.dumps(body).encode(),
+        )
         handlers = [urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=self.context)]
         try:
             response = urllib.request.build_opener(*handlers).open(request, timeout=180)
@@ -91,11 +100,13 @@ class StandaloneWorker:
 
     def wait(self, name, condition, what, timeout=180):
         """Waits for a condition, and fails early if the connector fails."""
+
         def check():
             result = condition()
             failure = None if result else self.failure(name)
             assert not failure, failure[:3000]
             return result
+
         return eventually(check, lambda: f"{what}\n{self.log()[-2000:]}", timeout)
 
 
@@ -103,8 +114,15 @@ class TopicReader:
     """Reads partition 0 of topics from the beginning, and keeps the committed records in `records` by topic."""
 
     def __init__(self, cluster):
-        self.consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "reader",
-                                  "enable.auto.commit": False, "fetch.wait.max.ms": 50, "log_level": 0})
+        self.consumer = Consumer(
+            {
+                "bootstrap.servers": cluster.bootstrap,
+                "group.id": "reader",
+                "enable.auto.commit": False,
+                "fetch.wait.max.ms": 50,
+                "log_level": 0,
+            }
+        )
         self.bootstrap, self.records = cluster.bootstrap, {}
 
     def close(self):
@@ -144,9 +162,14 @@ class WorkerTestCase(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(cls.brokers, group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1,
-                              transaction_state_log_num_partitions=1, transaction_state_log_min_isr=min(cls.brokers, 2),
-                              transaction_state_log_replication_factor=cls.brokers)
+        cls.cluster = Cluster(
+            cls.brokers,
+            group_initial_rebalance_delay_ms=0,
+            offsets_topic_num_partitions=1,
+            transaction_state_log_num_partitions=1,
+            transaction_state_log_min_isr=min(cls.brokers, 2),
+            transaction_state_log_replication_factor=cls.brokers,
+        )
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start(timeout=120)
         cls.directory = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="martlet-connect-"))
@@ -158,8 +181,9 @@ class WorkerTestCase(unittest.TestCase):
 
     @classmethod
     def make_worker(cls):
-        return StandaloneWorker(cls.cluster, cls.directory, cls.cluster.port_base + 60,
-                                file_connector_directories=cls.directory)
+        return StandaloneWorker(
+            cls.cluster, cls.directory, cls.cluster.port_base + 60, file_connector_directories=cls.directory
+        )
 
     @classmethod
     def start_database(cls, kind, **settings):

@@ -19,10 +19,16 @@ from swift_client import program
 
 TIMEOUT = 120
 SETTINGS = {
-    "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
-    "group.streams.initial.rebalance.delay.ms": 0, "group.streams.assignment.interval.ms": 0,
-    "group.streams.heartbeat.interval.ms": 500, "group.streams.min.heartbeat.interval.ms": 500,
-    "group.streams.min.session.timeout.ms": 1000, "auto.create.topics.enable": "false", "log.retention.ms": -1}
+    "offsets.topic.num.partitions": 1,
+    "transaction.state.log.num.partitions": 1,
+    "group.streams.initial.rebalance.delay.ms": 0,
+    "group.streams.assignment.interval.ms": 0,
+    "group.streams.heartbeat.interval.ms": 500,
+    "group.streams.min.heartbeat.interval.ms": 500,
+    "group.streams.min.session.timeout.ms": 1000,
+    "auto.create.topics.enable": "false",
+    "log.retention.ms": -1,
+}
 SINGLE_NODE = {**SETTINGS, "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1}
 
 
@@ -48,15 +54,19 @@ class Instance:
         self.lines, self.responses = [], queue.Queue()
         self.process = subprocess.Popen(
             [*self.command, self.scenario, *(f"{key}={value}" for key, value in self.properties.items())],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-            env={**os.environ, "SWIFT_BACKTRACE": "enable=no"})
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            env={**os.environ, "SWIFT_BACKTRACE": "enable=no"},
+        )
         self.reader = threading.Thread(target=self.read, daemon=True)
         self.reader.start()
 
     def read(self):
         for line in self.process.stdout:
             if line.startswith("response "):
-                self.responses.put(line[len("response "):].strip())
+                self.responses.put(line[len("response ") :].strip())
             else:
                 self.lines.append(line.rstrip("\n"))
 
@@ -78,13 +88,17 @@ class Instance:
 
     def metric(self, name, label=""):
         """Returns the values of the series of a metric whose labels contain `label`."""
-        return [float(line.split()[-1]) for line in self.ask("metrics").split("|")
-                if line.startswith(f"martlet_streams_{name}{{") and label in line]
+        return [
+            float(line.split()[-1])
+            for line in self.ask("metrics").split("|")
+            if line.startswith(f"martlet_streams_{name}{{") and label in line
+        ]
 
     def wait_tasks(self, count, role="active"):
-        wait_for(lambda: self.metric("state", "running")
-                 and len(self.metric("task_processed_records_total", role)) == count,
-                 lambda: self.output)
+        wait_for(
+            lambda: self.metric("state", "running") and len(self.metric("task_processed_records_total", role)) == count,
+            lambda: self.output,
+        )
 
     def wait_exit(self):
         wait_for(lambda: self.process.poll() is not None, lambda: self.output)
@@ -109,7 +123,8 @@ class ApplicationCase:
         self.name = self.id().split(".")[-1][5:45]
         self.directory = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-streams-"))
         self.producer = Producer(
-            {"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "log_level": 0})
+            {"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "log_level": 0}
+        )
         self.count = 0
 
     def create(self, *suffixes, partitions=2):
@@ -118,10 +133,16 @@ class ApplicationCase:
 
     def start(self, scenario, **properties):
         self.count += 1
-        instance = Instance(scenario, {
-            "application.id": self.name, "bootstrap.servers": self.cluster.bootstrap, "commit.interval.ms": 100,
-            "state.dir": os.path.join(self.directory, str(self.count)),
-            **{key.replace("_", "."): value for key, value in properties.items()}})
+        instance = Instance(
+            scenario,
+            {
+                "application.id": self.name,
+                "bootstrap.servers": self.cluster.bootstrap,
+                "commit.interval.ms": 100,
+                "state.dir": os.path.join(self.directory, str(self.count)),
+                **{key.replace("_", "."): value for key, value in properties.items()},
+            },
+        )
         self.addCleanup(instance.kill)
         return instance
 
@@ -132,8 +153,15 @@ class ApplicationCase:
 
     def read(self, count, topic="out", partitions=2):
         """Returns the first `count` committed records of a topic, and any others that have arrived by then."""
-        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "reader", "log_level": 0,
-                             "enable.auto.commit": False, "isolation.level": "read_committed"})
+        consumer = Consumer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "group.id": "reader",
+                "log_level": 0,
+                "enable.auto.commit": False,
+                "isolation.level": "read_committed",
+            }
+        )
         records = []
 
         def has_all():
@@ -209,8 +237,11 @@ class Scenarios(ApplicationCase):
 
             def is_routed():
                 owner, other = hosts.get(first.ask(f"locate counts {word}").split()[2], (None, None))
-                return (owner and owner.ask(f"get counts {word}") == "ok 3"
-                        and other.ask(f"get counts {word}").startswith("error notPresent"))
+                return (
+                    owner
+                    and owner.ask(f"get counts {word}") == "ok 3"
+                    and other.ask(f"get counts {word}").startswith("error notPresent")
+                )
 
             wait_for(is_routed)
         second.stop()
@@ -226,8 +257,9 @@ class Scenarios(ApplicationCase):
     def test_one_record_can_exceed_the_limit_of_unacknowledged_records(self):
         self.create("in", "out")
         self.send("a " * 140_000)
-        self.start("count", processing_guarantee="exactly_once_v2",
-                   transaction_timeout_ms=60_000).wait_response("get counts a", "ok 140000")
+        self.start("count", processing_guarantee="exactly_once_v2", transaction_timeout_ms=60_000).wait_response(
+            "get counts a", "ok 140000"
+        )
 
     def test_missing_source_topics_stop_the_instance(self):
         self.assert_fails(self.start("count", missing_topic_timeout_ms=1000), f"{self.name}-in", "Create the topics")

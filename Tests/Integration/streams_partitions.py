@@ -20,9 +20,10 @@ def generate(generator, count):
     records = []
     for _ in range(count):
         topic, customer = generator.choice(["orders", "customers", "in", "other"]), generator.choice(CUSTOMERS)
-        key, value = {"orders": (f"o{generator.randrange(20)}", customer),
-                      "customers": (customer, generator.choice(["north", "south", "east"]))
-                      }.get(topic, (f"e{generator.getrandbits(32)}", customer))
+        key, value = {
+            "orders": (f"o{generator.randrange(20)}", customer),
+            "customers": (customer, generator.choice(["north", "south", "east"])),
+        }.get(topic, (f"e{generator.getrandbits(32)}", customer))
         is_deletion = topic in ("orders", "customers") and generator.random() < 0.2
         records.append((topic, START_MS + generator.randrange(1, 6000), key, None if is_deletion else value))
     return records
@@ -34,9 +35,18 @@ class PartitionScenarios(ApplicationCase):
     def expected_rows(self, records):
         lines = [f"{self.name}-{topic} {time_ms} {key} {value or ''}\n" for topic, time_ms, key, value in records]
         done = subprocess.run(
-            [program("StreamsScenarios"), "partitioned", f"application.id={self.name}", "test.driver=true",
-             f"test.start={START_MS}"],
-            input="".join(lines), capture_output=True, text=True, timeout=TIMEOUT)
+            [
+                program("StreamsScenarios"),
+                "partitioned",
+                f"application.id={self.name}",
+                "test.driver=true",
+                f"test.start={START_MS}",
+            ],
+            input="".join(lines),
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT,
+        )
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return dict(line.split() for line in done.stdout.splitlines())
 
@@ -48,8 +58,14 @@ class PartitionScenarios(ApplicationCase):
         self.create("out", "customers")
         self.create("orders", "in", "other", "windows", partitions=3)
         self.create("reference", partitions=3)
-        self.producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True,
-                                  "partitioner": "murmur2_random", "log_level": 0})
+        self.producer = Producer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "enable.idempotence": True,
+                "partitioner": "murmur2_random",
+                "log_level": 0,
+            }
+        )
         generator, records = random.Random(34), []
         # The second instance has no local state, and no cache that would combine updates.
         for cache_bytes in 1 << 20, 0:
@@ -58,14 +74,21 @@ class PartitionScenarios(ApplicationCase):
                 self.producer.produce(f"{self.name}-{topic}", key=key, value=value, timestamp=time_ms)
             self.send()
             records += added
-            instance = self.start("partitioned", processing_guarantee="exactly_once_v2", num_stream_threads=2,
-                                  statestore_cache_max_bytes=cache_bytes, transaction_timeout_ms=60_000,
-                                  test_start=START_MS)
+            instance = self.start(
+                "partitioned",
+                processing_guarantee="exactly_once_v2",
+                num_stream_threads=2,
+                statestore_cache_max_bytes=cache_bytes,
+                transaction_timeout_ms=60_000,
+                test_start=START_MS,
+            )
             expected = self.expected_rows(records)
             self.assertEqual(len({key.split("/")[0] for key in expected}), 9)
             instance.wait_line("state running")
-            wait_for(lambda: self.rows() == expected,
-                     lambda: f"{sorted(self.rows().items() ^ expected.items())}\n{instance.output}")
+            wait_for(
+                lambda: self.rows() == expected,
+                lambda: f"{sorted(self.rows().items() ^ expected.items())}\n{instance.output}",
+            )
             instance.stop()
 
         # A sink partitions windowed keys as the Java client partitions their inner keys.
@@ -74,5 +97,7 @@ class PartitionScenarios(ApplicationCase):
         partitions = collections.defaultdict(set)
         for record in self.read(1, "windows", partitions=3):
             partitions[record.key()[:-8]].add(record.partition())
-        self.assertEqual(partitions, {record.key(): {record.partition()}
-                                      for record in self.read(len(CUSTOMERS), "reference", partitions=3)})
+        self.assertEqual(
+            partitions,
+            {record.key(): {record.partition()} for record in self.read(len(CUSTOMERS), "reference", partitions=3)},
+        )

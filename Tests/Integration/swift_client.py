@@ -11,12 +11,19 @@ from cluster import BINARY, ROOT, run
 TIMEOUT = 240
 # The settings of a single node that can run every scenario.
 SETTINGS = {
-    "group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
-    "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1,
-    "share.coordinator.state.topic.num.partitions": 1, "share.coordinator.state.topic.replication.factor": 1,
-    "share.coordinator.state.topic.min.isr": 1, "group.share.heartbeat.interval.ms": 500,
-    "group.share.min.heartbeat.interval.ms": 500, "group.consumer.heartbeat.interval.ms": 500,
-    "group.consumer.min.heartbeat.interval.ms": 500}
+    "group.initial.rebalance.delay.ms": 0,
+    "offsets.topic.num.partitions": 1,
+    "transaction.state.log.num.partitions": 1,
+    "transaction.state.log.replication.factor": 1,
+    "transaction.state.log.min.isr": 1,
+    "share.coordinator.state.topic.num.partitions": 1,
+    "share.coordinator.state.topic.replication.factor": 1,
+    "share.coordinator.state.topic.min.isr": 1,
+    "group.share.heartbeat.interval.ms": 500,
+    "group.share.min.heartbeat.interval.ms": 500,
+    "group.consumer.heartbeat.interval.ms": 500,
+    "group.consumer.min.heartbeat.interval.ms": 500,
+}
 
 
 def program(name):
@@ -31,7 +38,11 @@ def run_scenario(name, cluster, **properties):
     settings = {"bootstrap.servers": cluster.bootstrap, **properties}
     done = subprocess.run(
         [program("ClientScenarios"), name, *(f"{key.replace('_', '.')}={value}" for key, value in settings.items())],
-        capture_output=True, text=True, timeout=TIMEOUT, env={**os.environ, "SWIFT_BACKTRACE": "enable=no"})
+        capture_output=True,
+        text=True,
+        timeout=TIMEOUT,
+        env={**os.environ, "SWIFT_BACKTRACE": "enable=no"},
+    )
     if done.returncode != 0 or done.stdout != f"{name} passed\n" or done.stderr:
         raise AssertionError(f"The scenario {name} exited {done.returncode}\n{done.stdout}{done.stderr[:3000]}")
 
@@ -80,5 +91,11 @@ class Scenarios:
         run_scenario("transactions", self.cluster)
 
     def set_transaction_version(self, direction, level):
-        run("features", "--bootstrap-server", self.cluster.bootstrap, direction, "--feature",
-            f"transaction.version={level}")
+        run(
+            "features",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            direction,
+            "--feature",
+            f"transaction.version={level}",
+        )

@@ -44,9 +44,9 @@ class BadInputCase(unittest.TestCase):
         cls.cluster.create_topic("orders", 1, 1)
 
     def setUp(self):
-        self.producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "message.timeout.ms": 10_000,
-            "log_level": 0})
+        self.producer = Producer(
+            {"bootstrap.servers": self.cluster.bootstrap, "message.timeout.ms": 10_000, "log_level": 0}
+        )
         self.addCleanup(self.close_producer)
         self.assert_producer_works()
 
@@ -62,8 +62,7 @@ class BadInputCase(unittest.TestCase):
         self.assertEqual(errors, [None], self.node.tail(20))
 
     def connect(self, host):
-        return socket.create_connection(
-            ("127.0.0.1", self.node.port), timeout=10, source_address=(host, 0))
+        return socket.create_connection(("127.0.0.1", self.node.port), timeout=10, source_address=(host, 0))
 
     def refused(self, host, sent, limit=10):
         """Sends `sent`, waits until the node closes the connection, and returns the bytes received."""
@@ -179,6 +178,7 @@ class MalformedInput(BadInputCase):
         print(f"\n10,000 connects in {took:.1f} s, {at_once} at once")
         self.assertLessEqual(len(self.lines(FLOOD)), 1)
 
+
 class IdleConnections(BadInputCase):
     """Tests that the node closes idle connections."""
 
@@ -229,8 +229,12 @@ class StartupCase(unittest.TestCase):
     def assert_refused(self, *words, command=None, kept=True):
         before = tree(self.data)
         done = subprocess.run(
-            command or [BINARY, "server-start", self.node.config], stdin=subprocess.DEVNULL,
-            capture_output=True, text=True, timeout=20)
+            command or [BINARY, "server-start", self.node.config],
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=20,
+        )
         output = done.stdout + done.stderr
         self.assertEqual(done.returncode, 1, output)
         for word in words:
@@ -297,9 +301,7 @@ class StartupErrors(StartupCase):
         self.assertEqual(tree(other), before)
         # Formatting with the other cluster ID also fails and changes nothing.
         before = tree(self.data)
-        done = run(
-            "storage", "format", "-t", identity, "-c", self.node.config, "--ignore-formatted",
-            check=False)
+        done = run("storage", "format", "-t", identity, "-c", self.node.config, "--ignore-formatted", check=False)
         self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
         self.assertEqual(tree(self.data), before)
 
@@ -335,7 +337,8 @@ class StartupErrors(StartupCase):
     def test_startup_fails_when_the_listener_address_is_not_local(self):
         self.use()
         listeners = self.node.properties["listeners"].replace(
-            f"127.0.0.1:{self.node.port}", f"192.0.2.1:{self.node.port}")
+            f"127.0.0.1:{self.node.port}", f"192.0.2.1:{self.node.port}"
+        )
         self.node.properties["listeners"] = listeners
         self.node.write_config()
         self.assert_refused("192.0.2.1", "advertised.listeners")
@@ -345,7 +348,6 @@ class StartupErrors(StartupCase):
         with open(os.path.join(self.data, "meta.properties"), "w") as file:
             file.write("version=1\nnode.id=one\n")
         self.assert_refused("meta.properties")
-
 
     def test_startup_fails_when_the_log_directory_was_written_by_a_newer_version(self):
         self.use()
@@ -362,11 +364,11 @@ class StartupErrors(StartupCase):
         with open(path, "rb") as file:
             batches = bytearray(file.read())
         name = batches.index(b"metadata.version") + len(b"metadata.version")
-        batches[name:name + 2] = (9000).to_bytes(2, "big")
+        batches[name : name + 2] = (9000).to_bytes(2, "big")
         start = 0
         while start < len(batches):
-            end = start + 12 + int.from_bytes(batches[start + 8:start + 12], "big")
-            batches[start + 17:start + 21] = crc32c(batches[start + 21:end]).to_bytes(4, "big")
+            end = start + 12 + int.from_bytes(batches[start + 8 : start + 12], "big")
+            batches[start + 17 : start + 21] = crc32c(batches[start + 21 : end]).to_bytes(4, "big")
             start = end
         with open(path, "wb") as file:
             file.write(batches)
@@ -425,16 +427,18 @@ class UnwritableDisks(StartupCase):
     def test_storage_format_fails_on_a_read_only_disk(self):
         self.read_only(True)
         self.assert_refused(
-            self.data, "ead-only",
-            command=[BINARY, "storage", "format", "-t", self.cluster.cluster_id,
-                     "-c", self.node.config])
+            self.data,
+            "ead-only",
+            command=[BINARY, "storage", "format", "-t", self.cluster.cluster_id, "-c", self.node.config],
+        )
 
     def test_storage_format_fails_on_a_full_disk(self):
         self.fill()
         self.assert_refused(
-            self.data, "space",
-            command=[BINARY, "storage", "format", "-t", self.cluster.cluster_id,
-                     "-c", self.node.config])
+            self.data,
+            "space",
+            command=[BINARY, "storage", "format", "-t", self.cluster.cluster_id, "-c", self.node.config],
+        )
 
 
 if __name__ == "__main__":

@@ -91,9 +91,15 @@ class BalancerTest(unittest.TestCase):
 
     def assert_no_throttles(self):
         for entity in (["--entity-type", "brokers", "--entity-default"], ["--entity-type", "topics"]):
-            self.wait_until("the throttles are removed", lambda: not any(
-                word in self.tool("configs", "--describe", *entity).stdout
-                for word in ("replication.throttled", "balancer.request.throttle")))
+            self.wait_until(
+                "the throttles are removed",
+                lambda: (
+                    not any(
+                        word in self.tool("configs", "--describe", *entity).stdout
+                        for word in ("replication.throttled", "balancer.request.throttle")
+                    )
+                ),
+            )
 
 
 class ReplicationFactor(BalancerTest):
@@ -109,8 +115,10 @@ class ReplicationFactor(BalancerTest):
         self.assertEqual((plan["status"], plan["copiedReplicas"], self.status()["phase"]), ("planned", 4, "idle"))
 
         self.assertIn("The replication factor change is complete.", self.tool(*alter, "3").stdout)
-        self.wait_until("the plan is executed", lambda: (
-            self.replicas("orders") == [partition["replicas"] for partition in plan["partitions"]]))
+        self.wait_until(
+            "the plan is executed",
+            lambda: self.replicas("orders") == [partition["replicas"] for partition in plan["partitions"]],
+        )
         self.assertEqual({"".join(sorted("aabc"[n - 1] for n in r)) for r in self.replicas("orders")}, {"abc"})
         self.assertIn("would span fewer racks", self.rejection("cluster", "drain", "--id", "4"))
 
@@ -130,6 +138,7 @@ class SingleReplicas(BalancerTest):
 
         def status():
             return self.tool("status", check=False)
+
         # With min.insync.replicas=2, the second replica of solo-0 must be in sync from the moment that it is added.
         self.wait_until("the cause is named", lambda: "wait until the reassignment has copied" in status().stdout)
         self.tool(*re.search(r"run martlet (configs .*?),", started)[1].split())
@@ -149,8 +158,10 @@ class SingleReplicas(BalancerTest):
         self.fill("kept", [0, 1], 1)
         self.cluster.nodes[4].kill()
         self.wait_until("broker 4 is fenced", lambda: not self.partitions("kept")[0]["isr"])
-        self.assertRegex(self.rejection("cluster", "decommission", "--id", "4"),
-                         r"The only replica of partition \S+ \(and 1 more\) is offline on broker 4")
+        self.assertRegex(
+            self.rejection("cluster", "decommission", "--id", "4"),
+            r"The only replica of partition \S+ \(and 1 more\) is offline on broker 4",
+        )
         explanation = self.tool("explain", "topic", "kept", check=False).stdout
         self.assertIn("start broker 4, because no other broker has a replica", explanation)
         self.assertNotIn("unclean", explanation)
@@ -168,8 +179,11 @@ class SingleReplicas(BalancerTest):
 
 class Authorization(unittest.TestCase):
     def test_the_balancers_configs_need_alter_as_well_as_alter_configs(self):
-        cluster = LoginCluster(1, super_users="User:node;User:ann",
-                               authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        cluster = LoginCluster(
+            1,
+            super_users="User:node;User:ann",
+            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
         self.addCleanup(cluster.stop)
         cluster.start(timeout=120)
         cluster.tool("acls", "--add", "--allow-principal", "User:bob", "--operation", "AlterConfigs", "--cluster")
@@ -188,8 +202,20 @@ class Operations(BalancerTest):
         self.fill("bulk", range(3), 4)
         load = self.load("orders", 6)
         command = subprocess.Popen(
-            [BINARY, "cluster", "drain", "--id", "4", "--throttle", "300000",
-             "--bootstrap-server", self.cluster.bootstrap], stdout=subprocess.PIPE, text=True)
+            [
+                BINARY,
+                "cluster",
+                "drain",
+                "--id",
+                "4",
+                "--throttle",
+                "300000",
+                "--bootstrap-server",
+                self.cluster.bootstrap,
+            ],
+            stdout=subprocess.PIPE,
+            text=True,
+        )
         self.addCleanup(command.stdout.close)
         self.addCleanup(command.kill)
         self.assertTrue(any("2 in progress" in line for line in command.stdout))
@@ -206,8 +232,13 @@ class Operations(BalancerTest):
 
         self.assertIn("Stop it now", self.tool("cluster", "decommission", "--id", "4").stdout)
         self.cluster.nodes[4].terminate()
-        self.wait_until("broker 4 is unregistered", lambda: [1, 2, 3] == [
-            node["id"] for node in self.json("cluster", "list-endpoints", "--include-fenced-brokers")["nodes"]])
+        self.wait_until(
+            "broker 4 is unregistered",
+            lambda: (
+                [1, 2, 3]
+                == [node["id"] for node in self.json("cluster", "list-endpoints", "--include-fenced-brokers")["nodes"]]
+            ),
+        )
         load.stop()
         check(self.cluster.bootstrap, [load])
 
@@ -224,10 +255,13 @@ class Operations(BalancerTest):
         self.assert_no_throttles()
 
         self.assertEqual(self.json("cluster", "rebalance")["status"], "completed")
-        self.wait_until("a second plan is empty", lambda: not self.json("cluster", "rebalance", "--dry-run")["partitions"])
+        self.wait_until(
+            "a second plan is empty", lambda: not self.json("cluster", "rebalance", "--dry-run")["partitions"]
+        )
         loads = [broker["before"] for broker in self.json("cluster", "rebalance", "--dry-run")["brokers"]]
-        self.assertEqual([(load["replicas"], load["leaders"], round(load["bytes"] / 1e6)) for load in loads],
-                         [(4, 2, 6)] * 4)
+        self.assertEqual(
+            [(load["replicas"], load["leaders"], round(load["bytes"] / 1e6)) for load in loads], [(4, 2, 6)] * 4
+        )
         self.assertTrue(all(partition["leader"] == partition["replicas"][0] for partition in self.partitions("orders")))
         self.assert_no_throttles()
 
@@ -236,17 +270,30 @@ class Operations(BalancerTest):
         self.create("orders", [(1, 2, 3)] * 400)
         self.tool("cluster", "rebalance", "--no-wait")
         # With four replicas, a partition would make the drain impossible.
-        self.wait_until("the rebalance is complete", lambda: (
-            self.tool("cluster", "drain", "--id", "3", "--dry-run") and self.counts("orders") == dict.fromkeys(
-                (1, 2, 3, 4), 300)))
+        self.wait_until(
+            "the rebalance is complete",
+            lambda: (
+                self.tool("cluster", "drain", "--id", "3", "--dry-run")
+                and self.counts("orders") == dict.fromkeys((1, 2, 3, 4), 300)
+            ),
+        )
 
     def test_deleting_a_topic_ends_its_replication_factor_change(self):
         self.begin(3)
         self.create("orders", [(1, 2)])
         self.fill("orders", [0], 3)
         with concurrent.futures.ThreadPoolExecutor() as executor:
-            output = executor.submit(self.rejection, "topics", "--alter", "--topic", "orders",
-                                     "--replication-factor", "3", "--throttle", "1024")
+            output = executor.submit(
+                self.rejection,
+                "topics",
+                "--alter",
+                "--topic",
+                "orders",
+                "--replication-factor",
+                "3",
+                "--throttle",
+                "1024",
+            )
             self.wait_until("a replica is being copied", lambda: self.status()["moves"])
             self.tool("topics", "--delete", "--topic", "orders")
             self.assertIn("The topic was deleted during the replication factor change.", output.result())
@@ -259,8 +306,10 @@ class Operations(BalancerTest):
         self.wait_until("broker 4 is fenced", lambda: all(4 not in p["isr"] for p in self.partitions("orders")))
         self.assertIn("Broker 4 is offline", self.rejection("cluster", "rebalance"))
         self.assertIn("is no longer registered", self.tool("cluster", "decommission", "--id", "4").stdout)
-        self.wait_until("all replicas are in sync", lambda: all(
-            sorted(partition["isr"]) == [1, 2, 3] for partition in self.partitions("orders")))
+        self.wait_until(
+            "all replicas are in sync",
+            lambda: all(sorted(partition["isr"]) == [1, 2, 3] for partition in self.partitions("orders")),
+        )
 
 
 class SelfBalancing(BalancerTest):
@@ -286,9 +335,13 @@ class SelfBalancing(BalancerTest):
         self.cluster.nodes[4].kill()
         self.tool(*defaults, "balancer.dead.broker.timeout.ms=10000")
         self.restart_controller()
-        self.wait_until("the replicas of broker 4 are rebuilt", lambda: all(
-            sorted(partition["replicas"]) == sorted(partition["isr"]) == [1, 2, 3]
-            for partition in self.partitions("orders")))
+        self.wait_until(
+            "the replicas of broker 4 are rebuilt",
+            lambda: all(
+                sorted(partition["replicas"]) == sorted(partition["isr"]) == [1, 2, 3]
+                for partition in self.partitions("orders")
+            ),
+        )
         self.assert_no_throttles()
         load.wait_each_partition(TIMEOUT)
         load.stop()

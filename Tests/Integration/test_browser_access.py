@@ -15,9 +15,16 @@ class Login(BrowserTestCase):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.cluster = cls.start(LoginCluster(1, **SINGLE_NODE, **{
-            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "super.users": "User:node;User:ann"}))
+        cls.cluster = cls.start(
+            LoginCluster(
+                1,
+                **SINGLE_NODE,
+                **{
+                    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                    "super.users": "User:node;User:ann",
+                },
+            )
+        )
         for topic in "public", "secret":
             cls.cluster.tool("topics", "--create", "--topic", topic)
         cls.cluster.tool("acls", "--add", "--allow-principal", "User:bob", "--operation", "Read", "--topic", "public")
@@ -81,8 +88,15 @@ class Login(BrowserTestCase):
         self.open(self.cluster, "acls")
         self.log_in("ann")
         browser.click("Add ACL")
-        browser.submit("Add", {"Principal": "User:carol", "Resource type": "Group", "Resource name": "etl-",
-                               "Match": "Names with this prefix"})
+        browser.submit(
+            "Add",
+            {
+                "Principal": "User:carol",
+                "Resource type": "Group",
+                "Resource name": "etl-",
+                "Match": "Names with this prefix",
+            },
+        )
         browser.row("ACLs", {"Principal": "User:carol", "Operation": "Read", "Resource": "etl- Prefix"})
         self.assertIn("User:carol", self.cluster.tool("acls", "--list").stdout)
         browser.click("Delete the ACL: Allow User:carol the operation Read on Group prefix etl- from any host")
@@ -96,12 +110,18 @@ class Services(BrowserTestCase):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cluster = LoginCluster(1, **SINGLE_NODE, **{
-            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "super.users": "User:node;User:ann"})
+        cluster = LoginCluster(
+            1,
+            **SINGLE_NODE,
+            **{
+                "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                "super.users": "User:node;User:ann",
+            },
+        )
         port = cluster.port_base + 70
         cluster.nodes[1].write_config(
-            schema_registry_listeners=f"http://127.0.0.1:{port}", console_connect_urls="http://127.0.0.1:1")
+            schema_registry_listeners=f"http://127.0.0.1:{port}", console_connect_urls="http://127.0.0.1:1"
+        )
         cls.cluster = cls.start(cluster)
         registry = Rest(port, f"ann:{PASSWORDS['ann']}")
         wait_until(registry.is_up, "the registry")

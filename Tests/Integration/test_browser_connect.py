@@ -17,30 +17,44 @@ class ConnectorEditor(BrowserTestCase):
         super().setUpClass()
         cluster = Cluster(1, **SINGLE_NODE)
         cls.worker = StandaloneWorker(
-            cluster, cluster.directory, cluster.port_base + 60, file_connector_directories=cluster.directory)
+            cluster, cluster.directory, cluster.port_base + 60, file_connector_directories=cluster.directory
+        )
         cluster.nodes[1].write_config(console_connect_urls=cls.worker.url)
         cls.cluster = cls.start(cluster)
         cls.addClassCleanup(cls.worker.kill)
         cls.worker.start()
         cluster.create_topic("lines")
-        cls.sink = {"connector.class": "FileStreamSink", "topics": "lines",
-                    "file": os.path.join(cluster.directory, "out")}
+        cls.sink = {
+            "connector.class": "FileStreamSink",
+            "topics": "lines",
+            "file": os.path.join(cluster.directory, "out"),
+        }
 
     def stored(self, name):
         return self.worker.request("GET", f"/connectors/{name}/config")[1]
 
     def rejected_fields(self):
-        return self.browser.until("the errors", lambda: self.browser.script("""
+        return self.browser.until(
+            "the errors",
+            lambda: self.browser.script("""
             const fields = [...document.querySelectorAll('[aria-invalid=true]')];
-            return Object.fromEntries(fields.map((field) => [field.name, field.nextSibling.textContent]));"""))
+            return Object.fromEntries(fields.map((field) => [field.name, field.nextSibling.textContent]));"""),
+        )
 
     def test_the_form_shows_the_workers_errors_at_their_fields_and_creates_the_connector_after_a_review(self):
         browser = self.browser
         self.open(self.cluster, "connectors")
         browser.click("Create connector")
         browser.shows("FileStreamSinkConnector", "dialog")
-        browser.fill({"Name": "typed", "Connector class": "FileStreamSinkConnector", "file": self.sink["file"],
-                      "topics": "lines", "tasks.max": "many"})
+        browser.fill(
+            {
+                "Name": "typed",
+                "Connector class": "FileStreamSinkConnector",
+                "file": self.sink["file"],
+                "topics": "lines",
+                "tasks.max": "many",
+            }
+        )
         browser.click("Validate")
         self.assertEqual(list(errors := self.rejected_fields()), ["tasks.max"])
         self.assertIn("tasks.max", errors["tasks.max"])
@@ -53,9 +67,16 @@ class ConnectorEditor(BrowserTestCase):
         browser.click("Validate")
         browser.submit("Create connector")
         browser.row("connectors", {"Name": "typed", "Tasks": "1 of 1 running"})
-        self.assertEqual(self.stored("typed"), self.sink | {
-            "name": "typed", "tasks.max": "1", "errors.tolerance": "all",
-            "connector.class": "org.apache.kafka.connect.file.FileStreamSinkConnector"})
+        self.assertEqual(
+            self.stored("typed"),
+            self.sink
+            | {
+                "name": "typed",
+                "tasks.max": "1",
+                "errors.tolerance": "all",
+                "connector.class": "org.apache.kafka.connect.file.FileStreamSinkConnector",
+            },
+        )
 
     def test_pasted_json_creates_a_connector_and_invalid_json_is_kept(self):
         browser = self.browser
@@ -75,8 +96,14 @@ class ConnectorEditor(BrowserTestCase):
 
     def test_an_edit_keeps_hidden_secrets_and_the_concurrent_change_of_another_setting(self):
         browser = self.browser
-        config = self.sink | {"name": "edited", "kept.password": "hunter2", "old.password": "hunter3", "unused": "x",
-                              "other.url": "https://ann:hunter4@example/", "query": "two\nlines"}
+        config = self.sink | {
+            "name": "edited",
+            "kept.password": "hunter2",
+            "old.password": "hunter3",
+            "unused": "x",
+            "other.url": "https://ann:hunter4@example/",
+            "query": "two\nlines",
+        }
         self.worker.create("edited", config)
         self.open(self.cluster, "connectors", "edited")
         browser.click("Edit")
@@ -95,9 +122,18 @@ class ConnectorEditor(BrowserTestCase):
 
     def test_a_task_that_cannot_reach_its_database_shows_the_cause_and_its_warnings(self):
         self.addCleanup(self.worker.delete, "unreachable")
-        self.worker.create("unreachable", {
-            "connector.class": "PostgresConnector", "database.hostname": "127.0.0.1", "database.port": "1",
-            "database.user": "ann", "database.dbname": "shop", "topic.prefix": "shop", "table.whitelist": "public.old"})
+        self.worker.create(
+            "unreachable",
+            {
+                "connector.class": "PostgresConnector",
+                "database.hostname": "127.0.0.1",
+                "database.port": "1",
+                "database.user": "ann",
+                "database.dbname": "shop",
+                "topic.prefix": "shop",
+                "table.whitelist": "public.old",
+            },
+        )
         self.open(self.cluster, "connectors", "unreachable")
         self.browser.shows("table.whitelist is ignored", ".notice")
         self.browser.shows("Task 0 is retrying", ".notice")

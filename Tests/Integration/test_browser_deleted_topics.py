@@ -12,15 +12,24 @@ class DeletedTopics(BrowserTestCase):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.cluster = cls.start(LoginCluster(1, **SINGLE_NODE, **{
-            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "super.users": "User:node;User:ann"}))
+        cls.cluster = cls.start(
+            LoginCluster(
+                1,
+                **SINGLE_NODE,
+                **{
+                    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                    "super.users": "User:node;User:ann",
+                },
+            )
+        )
         cls.admin = ConsoleClient(cls.cluster.http_port(1)).log_in(*NODE)
         cls.allow_bob("All", "bob-", "--resource-pattern-type", "prefixed")
 
     @classmethod
     def allow_bob(cls, operation, topic, *more):
-        cls.cluster.tool("acls", "--add", "--allow-principal", "User:bob", "--operation", operation, "--topic", topic, *more)
+        cls.cluster.tool(
+            "acls", "--add", "--allow-principal", "User:bob", "--operation", operation, "--topic", topic, *more
+        )
 
     def create_and_delete(self, name):
         self.admin.create_topic(name)
@@ -73,6 +82,7 @@ class DeletedTopics(BrowserTestCase):
 
         def undelete(new_name):
             return code(bob.try_post("topics/undelete", name="salaries", newName=new_name))
+
         self.assertEqual(undelete("bob-salaries"), "not_found")
         self.allow_bob("Describe", "salaries")
         bob.wait("deleted-topics", lambda found: "salaries" in [topic["name"] for topic in found["topics"]])

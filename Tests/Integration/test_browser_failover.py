@@ -127,8 +127,16 @@ class Failover(BrowserTestCase):
 
     def test_a_partition_that_rejects_writes_is_shown_before_other_under_replicated_ones(self):
         for name, assignment in ("available", "1:2:3"), ("blocked", "1:3"):
-            self.tool("topics", "--create", "--topic", name, "--replica-assignment", assignment,
-                      "--config", "min.insync.replicas=2")
+            self.tool(
+                "topics",
+                "--create",
+                "--topic",
+                name,
+                "--replica-assignment",
+                assignment,
+                "--config",
+                "min.insync.replicas=2",
+            )
         self.open(self.cluster)
         self.cluster.nodes[3].kill()
         self.browser.shows("1 partition under min ISR", ".page-title")
@@ -146,8 +154,9 @@ class Failover(BrowserTestCase):
         browser.click("Reassign partition 0")
         browser.submit("Start reassignment", {"Brokers": "1, 3"})
         browser.go("reassignments")
-        browser.row("reassignments", {"Topic": "moving", "From brokers": "1, 2", "To brokers": "1, 3",
-                                      "Reason": "Manual"})
+        browser.row(
+            "reassignments", {"Topic": "moving", "From brokers": "1, 2", "To brokers": "1, 3", "Reason": "Manual"}
+        )
         browser.click("Cancel")
         browser.submit("Cancel the reassignment")
         browser.shows("No replicas are moving")
@@ -174,7 +183,8 @@ class Failover(BrowserTestCase):
         browser.until("the moves to end", lambda: browser.count("table") == 1)
         command = browser.row("operations", {"Operation": "Decommission"})["To cancel"]
         self.tool(*command.split()[1:])
-        self.tool("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config",
-                  "balancer.enable=true")
+        self.tool(
+            "configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "balancer.enable=true"
+        )
         browser.shows("Self-balancing\nOn", ".figures")
         self.assertEqual(browser.rows("operations"), [])

@@ -167,7 +167,10 @@ class Interaction(BrowserTestCase):
         pairs = [(text, surface) for text in ("text", "text-muted", *tones) for surface in surfaces]
         pairs += [(tone, f"{tone}-soft") for tone in tones] + [("follower-text", "follower")]
         pairs += [("on-fill", fill) for fill in ("accent-fill", "bad-fill", "elected")]
-        theme = lambda: browser.script("return getComputedStyle(document.documentElement).colorScheme")
+
+        def theme():
+            return browser.script("return getComputedStyle(document.documentElement).colorScheme")
+
         self.open(self.cluster)
         for preferred in "light", "dark":
             browser.prefer_theme(preferred)

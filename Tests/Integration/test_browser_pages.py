@@ -108,9 +108,19 @@ class Records(SingleNodeCase):
     def setUpClass(cls):
         super().setUpClass()
         cls.cluster.create_topic("numbers")
-        produce(cls.cluster, "numbers", [
-            {"key": f"key-{n}", "value": json.dumps({"square": n * n}), "headers": {"mod": str(n % 100)},
-             "timestamp": cls.START + 1000 * n} for n in range(120)])
+        produce(
+            cls.cluster,
+            "numbers",
+            [
+                {
+                    "key": f"key-{n}",
+                    "value": json.dumps({"square": n * n}),
+                    "headers": {"mod": str(n % 100)},
+                    "timestamp": cls.START + 1000 * n,
+                }
+                for n in range(120)
+            ],
+        )
 
     def shows_offsets(self, offsets):
         self.browser.shows_column("records", "Offset", [str(offset) for offset in offsets])
@@ -170,8 +180,11 @@ class Records(SingleNodeCase):
         self.cluster.create_topic("formats")
         self.open(self.cluster, "topics", "formats", tab="records")
         browser.shows("No records")
-        for values in ({"Value": '{"id":12345678901234567890}', "Headers": "trace=abc"},
-                       {"Value": "ff00fe", "Value format": "Hex"}, {"Key": "gone", "Value format": "Null (tombstone)"}):
+        for values in (
+            {"Value": '{"id":12345678901234567890}', "Headers": "trace=abc"},
+            {"Value": "ff00fe", "Value format": "Hex"},
+            {"Key": "gone", "Value format": "Null (tombstone)"},
+        ):
             browser.click("Produce")
             browser.submit("Produce", values)
         browser.shows_column("records", "Value", ["null", "Binary ff 00 fe", '{ "id": 12345678901234567890 }'])
@@ -199,8 +212,10 @@ class Records(SingleNodeCase):
     def test_an_export_downloads_the_matching_records(self):
         browser = self.browser
         self.open(self.cluster, "topics", "numbers", tab="records", header="mod=17", **{"from": "earliest"})
-        for label, extension, parse in ("JSON Lines", "jsonl", lambda file: map(json.loads, file)), (
-                "CSV", "csv", csv.DictReader):
+        for label, extension, parse in (
+            ("JSON Lines", "jsonl", lambda file: map(json.loads, file)),
+            ("CSV", "csv", csv.DictReader),
+        ):
             browser.click("Export")
             browser.submit("Export", {"Format": label})
             pattern = os.path.join(browser.downloads.name, f"*.{extension}")
@@ -217,10 +232,15 @@ class HostileContent(SingleNodeCase):
 
     def test_markup_in_records_is_shown_as_text(self):
         self.cluster.create_topic("markup", message_timestamp_after_max_ms=2**63 - 1)
-        produce(self.cluster, "markup", [
-            {"key": self.MARKUP, "value": self.MARKUP, "headers": {self.MARKUP: self.MARKUP}},
-            {"value": json.dumps({self.MARKUP: self.MARKUP}), "timestamp": 2**62},
-            {"key": b"\xff\xfe", "value": "[" * 500_000, "headers": {"null": None}}])
+        produce(
+            self.cluster,
+            "markup",
+            [
+                {"key": self.MARKUP, "value": self.MARKUP, "headers": {self.MARKUP: self.MARKUP}},
+                {"value": json.dumps({self.MARKUP: self.MARKUP}), "timestamp": 2**62},
+                {"key": b"\xff\xfe", "value": "[" * 500_000, "headers": {"null": None}},
+            ],
+        )
         self.open(self.cluster, "topics", "markup", tab="records", value=self.MARKUP[:9], **{"from": "earliest"})
         self.browser.element(".record").click()
         self.assert_shown_as_text(occurrences=6)
@@ -255,8 +275,9 @@ class Groups(SingleNodeCase):
         super().setUpClass()
         cls.cluster.create_topic("work", 2)
         three_hours_ago = int(time.time() - 3 * 3600) * 1000
-        produce(cls.cluster, "work", [
-            {"value": "x", "partition": n % 2, "timestamp": three_hours_ago} for n in range(20)])
+        produce(
+            cls.cluster, "work", [{"value": "x", "partition": n % 2, "timestamp": three_hours_ago} for n in range(20)]
+        )
 
     def test_lag_is_shown_in_records_and_in_time_with_its_history(self):
         browser = self.browser
@@ -356,8 +377,12 @@ class Administration(SingleNodeCase):
 
     def test_pages_of_unused_features_explain_how_to_enable_them(self):
         self.open(self.cluster)
-        for page, text in (("acls", "authorizer.class.name"), ("connectors", "console.connect.urls"),
-                           ("schemas", "console.schema.registry.url"), ("streams", "group.protocol=streams"),
-                           ("reassignments", "No replicas are moving")):
+        for page, text in (
+            ("acls", "authorizer.class.name"),
+            ("connectors", "console.connect.urls"),
+            ("schemas", "console.schema.registry.url"),
+            ("streams", "group.protocol=streams"),
+            ("reassignments", "No replicas are moving"),
+        ):
             self.browser.go(page)
             self.browser.shows(text, ".empty")

@@ -18,10 +18,12 @@ class Platform(BrowserTestCase):
         super().setUpClass()
         cluster = Cluster(1, **{**CLIENT_SETTINGS, **SETTINGS, **SINGLE_NODE})
         cls.worker = StandaloneWorker(
-            cluster, cluster.directory, cluster.port_base + 60, file_connector_directories=cluster.directory)
+            cluster, cluster.directory, cluster.port_base + 60, file_connector_directories=cluster.directory
+        )
         cls.registry = f"http://127.0.0.1:{cluster.port_base + 70}"
         cluster.nodes[1].write_config(
-            console_connect_urls=f"http://127.0.0.1:{cls.worker.port}", schema_registry_listeners=cls.registry)
+            console_connect_urls=f"http://127.0.0.1:{cls.worker.port}", schema_registry_listeners=cls.registry
+        )
         cls.cluster = cls.start(cluster)
 
     def test_a_connector_is_paused_resumed_stopped_and_deleted_and_a_failed_task_shows_its_error(self):
@@ -31,8 +33,14 @@ class Platform(BrowserTestCase):
         self.addCleanup(self.worker.kill)
         self.worker.start()
         self.cluster.create_topic("lines")
-        self.worker.create("to-file", {"connector.class": "FileStreamSink", "topics": "lines",
-                                       "file": os.path.join(self.cluster.directory, "out")})
+        self.worker.create(
+            "to-file",
+            {
+                "connector.class": "FileStreamSink",
+                "topics": "lines",
+                "file": os.path.join(self.cluster.directory, "out"),
+            },
+        )
         browser.row("connectors", {"Name": "to-file", "State": "Running", "Tasks": "1 of 1 running"})
         browser.click("to-file")
         for action, state in ("Pause", "Paused"), ("Resume", "Running"):
@@ -54,8 +62,14 @@ class Platform(BrowserTestCase):
         browser = self.browser
         for topic in "words-in", "words-out":
             self.cluster.create_topic(topic, 2)
-        instance = Instance("count", {"application.id": "words", "bootstrap.servers": self.cluster.bootstrap,
-                                      "state.dir": os.path.join(self.cluster.directory, "state")})
+        instance = Instance(
+            "count",
+            {
+                "application.id": "words",
+                "bootstrap.servers": self.cluster.bootstrap,
+                "state.dir": os.path.join(self.cluster.directory, "state"),
+            },
+        )
         self.addCleanup(instance.kill)
         self.open(self.cluster, "streams")
         browser.click("words")
@@ -106,8 +120,10 @@ class Platform(BrowserTestCase):
     def test_a_subject_shows_its_versions_and_changes_and_records_are_decoded_and_encoded(self):
         browser = self.browser
         fields = [{"name": "item", "type": "string"}, {"name": "note", "type": "string", "default": "<img src=x>"}]
-        first, _ = (register_schema(self.registry, "orders-value", {"type": "record", "name": "Order", "fields": part})
-                    for part in (fields[:1], fields))
+        first, _ = (
+            register_schema(self.registry, "orders-value", {"type": "record", "name": "Order", "fields": part})
+            for part in (fields[:1], fields)
+        )
         self.cluster.create_topic("orders")
         produce(self.cluster, "orders", [{"value": struct.pack(">bi", 0, first) + b"\x06tea"}])
         self.open(self.cluster, "schemas")
@@ -122,6 +138,7 @@ class Platform(BrowserTestCase):
         browser.element(".record").click()
         browser.shows(f"ID {first}", ".record-details")
         browser.click("Produce")
-        browser.submit("Produce", {
-            "Value": '{"item": "jam", "note": "red"}', "Value format": "JSON, encoded with the schema"})
+        browser.submit(
+            "Produce", {"Value": '{"item": "jam", "note": "red"}', "Value format": "JSON, encoded with the schema"}
+        )
         browser.row("records", {"Value": '{ "item": "jam", "note": "red" }'})

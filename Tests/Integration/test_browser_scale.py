@@ -30,14 +30,19 @@ class Scale(BrowserTestCase):
         admin = AdminClient(client_settings(cluster))
         topics = [NewTopic(f"topic-{number:03}", 18, 1) for number in range(500)] + [NewTopic("wide", 1000, 1)]
         for first in range(0, len(topics), 50):
-            for future in admin.create_topics(topics[first:first + 50], request_timeout=300).values():
+            for future in admin.create_topics(topics[first : first + 50], request_timeout=300).values():
                 future.result()
         commit(cluster, [f"group-{number:03}" for number in range(1000)], "topic-000", [0] * 18)
         self.open(cluster, "groups", q="group-999")
         browser.row("groups", {"Group": "group-999", "Lag": "0"})
 
-        for path, selector in (("cluster", ".tiles:not([height='0'])[height]"), ("topics", "tbody tr"),
-                               ("topics/wide", "tbody tr"), ("groups", "tbody tr"), ("groups/group-500", "tbody tr")):
+        for path, selector in (
+            ("cluster", ".tiles:not([height='0'])[height]"),
+            ("topics", "tbody tr"),
+            ("topics/wide", "tbody tr"),
+            ("groups", "tbody tr"),
+            ("groups/group-500", "tbody tr"),
+        ):
             times = []
             for _ in range(5):
                 self.open(cluster, *path.split("/"))

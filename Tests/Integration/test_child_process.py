@@ -48,8 +48,11 @@ class Traffic:
 
     def produce(self):
         while not self.is_done.wait(0.02):
-            self.producer.produce(self.topic, self.prefix + b"%d" % self.sent,
-                                  on_delivery=lambda error, _: error and self.errors.append(error))
+            self.producer.produce(
+                self.topic,
+                self.prefix + b"%d" % self.sent,
+                on_delivery=lambda error, _: error and self.errors.append(error),
+            )
             self.sent += 1
             self.producer.poll(0)
             self.consume()
@@ -76,11 +79,20 @@ class Traffic:
 
 class ChildProcessTest(unittest.TestCase):
     def prepare(self, **settings):
-        self.cluster = self.enterContext(Cluster(1, **{
-            "schema.registry.listeners": f"http://127.0.0.1:{registry_port(1)}", **FAST_GROUPS,
-            "schema.registry.kafkagroup.session.timeout.ms": 3_000,
-            "transaction.state.log.num.partitions": 1, "transaction.state.log.replication.factor": 1,
-            "transaction.state.log.min.isr": 1, **settings}))
+        self.cluster = self.enterContext(
+            Cluster(
+                1,
+                **{
+                    "schema.registry.listeners": f"http://127.0.0.1:{registry_port(1)}",
+                    **FAST_GROUPS,
+                    "schema.registry.kafkagroup.session.timeout.ms": 3_000,
+                    "transaction.state.log.num.partitions": 1,
+                    "transaction.state.log.replication.factor": 1,
+                    "transaction.state.log.min.isr": 1,
+                    **settings,
+                },
+            )
+        )
         self.node, self.registry = self.cluster.nodes[1], Rest(registry_port(1))
         self.console = ConsoleClient(self.cluster.http_port(1))
 
@@ -204,8 +216,9 @@ class Faults(ChildProcessTest):
     def test_the_node_itself_responds_to_https_requests_while_the_child_is_frozen(self):
         self.prepare()
         certificates = Certificates(os.path.join(self.cluster.directory, "console"))
-        self.node.write_config(console_ssl_keystore_type="PEM",
-                               console_ssl_keystore_location=certificates.make("console"))
+        self.node.write_config(
+            console_ssl_keystore_type="PEM", console_ssl_keystore_location=certificates.make("console")
+        )
         self.cluster.start(120)
         self.console.context = ssl.create_default_context(cafile=certificates.authority)
         os.kill(self.running_child(), signal.SIGSTOP)
@@ -238,12 +251,23 @@ class Lifecycle(ChildProcessTest):
         self.registry.ok("GET", "/subjects")
         eventually(lambda: self.metric('martlet_schema_registry_responses_total{status="200"}') == 1, "the counter")
         self.assertEqual(self.metric("martlet_child_process_running"), 1)
-        self.assertTrue(0 < self.metric("martlet_child_process_memory_bytes")
-                        < self.metric("martlet_child_process_memory_max_bytes"))
+        self.assertTrue(
+            0
+            < self.metric("martlet_child_process_memory_bytes")
+            < self.metric("martlet_child_process_memory_max_bytes")
+        )
 
         def set_level(level):
-            run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--broker-logger", "1",
-                "--add-config", f"console={level}")
+            run(
+                "configs",
+                "--bootstrap-server",
+                self.cluster.bootstrap,
+                "--alter",
+                "--broker-logger",
+                "1",
+                "--add-config",
+                f"console={level}",
+            )
 
         set_level("ERROR")
         child = self.node.child()
@@ -252,8 +276,13 @@ class Lifecycle(ChildProcessTest):
         self.assertEqual(self.console.send("GET", "/api/%ff")[0], 400)
         set_level("WARN")
         other = ConsoleClient(self.console.port, source="127.0.0.2")
-        eventually(lambda: other.send("POST", "/api/login", Content_Length=str(2**30))[0] == 413
-                   and "The request body exceeds" in self.node.tail(), "the log line of the second rejection")
+        eventually(
+            lambda: (
+                other.send("POST", "/api/login", Content_Length=str(2**30))[0] == 413
+                and "The request body exceeds" in self.node.tail()
+            ),
+            "the log line of the second rejection",
+        )
         self.assertNotIn("malformed", self.node.tail(1_000))
 
     def test_a_frozen_child_ends_with_its_killed_parent_and_the_node_restarts_at_once(self):

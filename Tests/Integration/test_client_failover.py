@@ -75,9 +75,16 @@ class Harness(unittest.TestCase):
 
     def test_log_format_check_detects_swift_type_names_and_floats(self):
         prefix = "2026-01-01T00:00:00.123Z INFO event "
-        wrong = [prefix + fields for fields in (
-            "cause=disconnected(Ports.CloseReason.closedByPeer)", "cause=_MartletPorts.CloseReason.closedByPeer",
-            'took="0.0123 seconds"', "ratio=0.5", "id=Optional(1)")]
+        wrong = [
+            prefix + fields
+            for fields in (
+                "cause=disconnected(Ports.CloseReason.closedByPeer)",
+                "cause=_MartletPorts.CloseReason.closedByPeer",
+                'took="0.0123 seconds"',
+                "ratio=0.5",
+                "id=Optional(1)",
+            )
+        ]
         right = [prefix + fields for fields in ("peer=127.0.0.1:9092", "took=12ms", "file=/data/00000.log")]
         self.assertEqual(offending_lines(wrong + right), wrong)
 

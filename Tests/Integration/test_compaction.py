@@ -15,31 +15,44 @@ from compacted import KeyedLoad, newest_on_disk, wait_for_name
 class Compaction(unittest.TestCase):
     def begin(self):
         self.cluster = Cluster(
-            3, log_cleaner_backoff_ms=20, log_flush_offset_checkpoint_interval_ms=100,
-            log_cleaner_io_max_bytes_per_second=20_000_000)
+            3,
+            log_cleaner_backoff_ms=20,
+            log_flush_offset_checkpoint_interval_ms=100,
+            log_cleaner_io_max_bytes_per_second=20_000_000,
+        )
         self.addCleanup(self.cluster.stop)
         self.cluster.start()
         self.cluster.create_topic(
-            "states", 1, 3, cleanup_policy="compact", segment_bytes=1 << 20,
-            min_cleanable_dirty_ratio=0.01, file_delete_delay_ms=50)
+            "states",
+            1,
+            3,
+            cleanup_policy="compact",
+            segment_bytes=1 << 20,
+            min_cleanable_dirty_ratio=0.01,
+            file_delete_delay_ms=50,
+        )
         self.load = KeyedLoad(self.cluster.bootstrap, "states")
 
     def test_log_cleaner_respects_its_io_throttle_and_reports_metrics(self):
         rate = 1_500_000
         self.cluster = Cluster(
-            1, log_cleaner_backoff_ms=20, log_flush_offset_checkpoint_interval_ms=100,
-            log_cleaner_io_max_bytes_per_second=rate)
+            1,
+            log_cleaner_backoff_ms=20,
+            log_flush_offset_checkpoint_interval_ms=100,
+            log_cleaner_io_max_bytes_per_second=rate,
+        )
         self.addCleanup(self.cluster.stop)
         self.cluster.start()
         node = self.cluster.nodes[1]
         # The throttle applies to the whole node, whichever event loops own the two logs.
         for topic in ("one", "two"):
             self.cluster.create_topic(
-                topic, 1, 1, cleanup_policy="compact", segment_bytes=1 << 20, min_cleanable_dirty_ratio=0.01)
+                topic, 1, 1, cleanup_policy="compact", segment_bytes=1 << 20, min_cleanable_dirty_ratio=0.01
+            )
         began = time.monotonic()
-        producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "acks": "all", "enable.idempotence": True,
-            "log_level": 0})
+        producer = Producer(
+            {"bootstrap.servers": self.cluster.bootstrap, "acks": "all", "enable.idempotence": True, "log_level": 0}
+        )
         for number in range(60):
             for topic in ("one", "two"):
                 producer.produce(topic, os.urandom(50_000), b"k%d" % (number % 50), partition=0)
@@ -69,9 +82,14 @@ class Compaction(unittest.TestCase):
     def test_committed_offsets_survive_compaction_of_the_offsets_topic(self):
         """Committed offsets survive compaction of `__consumer_offsets` during commits, and the loss of its leader."""
         self.cluster = Cluster(
-            3, log_cleaner_backoff_ms=20, log_flush_offset_checkpoint_interval_ms=100,
-            log_cleaner_min_cleanable_ratio=0.01, offsets_topic_num_partitions=1,
-            offsets_topic_segment_bytes=1 << 20, log_segment_delete_delay_ms=50)
+            3,
+            log_cleaner_backoff_ms=20,
+            log_flush_offset_checkpoint_interval_ms=100,
+            log_cleaner_min_cleanable_ratio=0.01,
+            offsets_topic_num_partitions=1,
+            offsets_topic_segment_bytes=1 << 20,
+            log_segment_delete_delay_ms=50,
+        )
         self.addCleanup(self.cluster.stop)
         self.cluster.start()
         self.cluster.create_topic("orders", 100, 1)
@@ -82,9 +100,13 @@ class Compaction(unittest.TestCase):
             nonlocal last
             for _ in range(times):
                 last += 1
-                self.commit(consumer, [
-                    TopicPartition("orders", number, last * 1000 + number, metadata="x" * 100)
-                    for number in range(100)])
+                self.commit(
+                    consumer,
+                    [
+                        TopicPartition("orders", number, last * 1000 + number, metadata="x" * 100)
+                        for number in range(100)
+                    ],
+                )
 
         def compactions(number):
             return self.cluster.nodes[number].tail(100_000).count("logCompacted partition=__consumer_offsets-0")
@@ -114,21 +136,35 @@ class Compaction(unittest.TestCase):
         found = {number: offset for number, offset in self.committed(self.reader()).items() if offset >= 0}
         self.assertEqual(found, wanted)
         run(*groups, "--delete")
-        self.assertNotIn("readers", run("consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--list").stdout)
+        self.assertNotIn(
+            "readers", run("consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--list").stdout
+        )
         print(f"{last * 100} commits ... ", end="", flush=True)
 
     def reader(self):
-        consumer = Consumer({
-            "bootstrap.servers": self.cluster.bootstrap, "group.id": "readers", "enable.auto.commit": False,
-            "log_level": 0})
+        consumer = Consumer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "group.id": "readers",
+                "enable.auto.commit": False,
+                "log_level": 0,
+            }
+        )
         self.addCleanup(consumer.close)
         return consumer
 
     # Retriable errors that occur while the coordinator fails over or loads.
     MOVING = (
-        KafkaError.NOT_COORDINATOR, KafkaError.COORDINATOR_NOT_AVAILABLE, KafkaError.COORDINATOR_LOAD_IN_PROGRESS,
-        KafkaError._TRANSPORT, KafkaError._TIMED_OUT, KafkaError._WAIT_COORD, KafkaError.REQUEST_TIMED_OUT,
-        KafkaError.NOT_ENOUGH_REPLICAS, KafkaError._DESTROY_BROKER)
+        KafkaError.NOT_COORDINATOR,
+        KafkaError.COORDINATOR_NOT_AVAILABLE,
+        KafkaError.COORDINATOR_LOAD_IN_PROGRESS,
+        KafkaError._TRANSPORT,
+        KafkaError._TIMED_OUT,
+        KafkaError._WAIT_COORD,
+        KafkaError.REQUEST_TIMED_OUT,
+        KafkaError.NOT_ENOUGH_REPLICAS,
+        KafkaError._DESTROY_BROKER,
+    )
 
     def again(self, send_request):
         deadline = time.monotonic() + 60
@@ -174,7 +210,8 @@ class Compaction(unittest.TestCase):
                 time.sleep(0.01)
         # The active segment is never compacted, so write until most records are in older segments.
         self.wait_on_all_replicas(
-            "segment roll", lambda number: self.active_base_offset(number) > 0.6 * max(self.load.sent.values()))
+            "segment roll", lambda number: self.active_base_offset(number) > 0.6 * max(self.load.sent.values())
+        )
         self.load.stop()
         self.assertEqual(self.load.failed, [])
         self.wait_until_in_sync()

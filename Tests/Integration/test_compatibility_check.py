@@ -121,9 +121,13 @@ class UnsupportedDirectories(NodeCase):
     @staticmethod
     def commit(client):
         client.call("FindCoordinator", 3, Key="group", KeyType=0)
-        return client.call("OffsetCommit", 8, GroupId="group", GenerationIdOrMemberEpoch=-1, Topics=[
-            {"Name": "orders", "Partitions": [{"PartitionIndex": 0, "CommittedOffset": 1}]}
-        ])["Topics"][0]["Partitions"][0]["ErrorCode"]
+        return client.call(
+            "OffsetCommit",
+            8,
+            GroupId="group",
+            GenerationIdOrMemberEpoch=-1,
+            Topics=[{"Name": "orders", "Partitions": [{"PartitionIndex": 0, "CommittedOffset": 1}]}],
+        )["Topics"][0]["Partitions"][0]["ErrorCode"]
 
     def mark_as_used_by_kafka(self):
         """Writes the recovery point checkpoint as Kafka does, without a checksum."""
@@ -159,11 +163,17 @@ class UnsupportedDirectories(NodeCase):
     def test_conditions_that_have_ended_do_not_prevent_the_start(self):
         self.mark_as_used_by_kafka()
         append(
-            self.metadata_log, feature("future.version", 1), feature("future.version", 0),
-            metadata_record(ZK_MIGRATION, b"\1"), metadata_record(ZK_MIGRATION, b"\3"),
-            tiering("orders", "true"), tiering("orders", "false"),
-            metadata_record(TOPIC, compact("gone") + TOPIC_ID), tiering("gone", "true"),
-            metadata_record(REMOVE_TOPIC, TOPIC_ID))
+            self.metadata_log,
+            feature("future.version", 1),
+            feature("future.version", 0),
+            metadata_record(ZK_MIGRATION, b"\1"),
+            metadata_record(ZK_MIGRATION, b"\3"),
+            tiering("orders", "true"),
+            tiering("orders", "false"),
+            metadata_record(TOPIC, compact("gone") + TOPIC_ID),
+            tiering("gone", "true"),
+            metadata_record(REMOVE_TOPIC, TOPIC_ID),
+        )
         self.assert_starts()
 
     def test_checkpoint_files_of_zero_length_are_not_reported_as_corrupt(self):
@@ -230,8 +240,10 @@ class UnsupportedClusters(NodeCase):
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.addCleanup(self.listener.close)
         self.node.write_config(
-            process_roles="broker", listeners=f"PLAINTEXT://127.0.0.1:{self.node.port}",
-            controller_quorum_voters=f"9@127.0.0.1:{self.listener.getsockname()[1]}")
+            process_roles="broker",
+            listeners=f"PLAINTEXT://127.0.0.1:{self.node.port}",
+            controller_quorum_voters=f"9@127.0.0.1:{self.listener.getsockname()[1]}",
+        )
         self.cluster.format()
 
     def respond_once(self, levels):
@@ -239,12 +251,21 @@ class UnsupportedClusters(NodeCase):
             connection, _ = self.listener.accept()
             with connection:
                 version, correlation = decode_binary_at(">hi", connection.recv(4096), 6)
-                body = struct.pack(">i", correlation) + codec.encode(MESSAGES["ApiVersionsResponse"], {
-                    "ApiKeys": [{"ApiKey": 18, "MinVersion": 0, "MaxVersion": 4}], "FinalizedFeaturesEpoch": 1,
-                    "FinalizedFeatures": [{"Name": name, "MinVersionLevel": level, "MaxVersionLevel": level}
-                                          for name, level in levels.items()]}, version)
+                body = struct.pack(">i", correlation) + codec.encode(
+                    MESSAGES["ApiVersionsResponse"],
+                    {
+                        "ApiKeys": [{"ApiKey": 18, "MinVersion": 0, "MaxVersion": 4}],
+                        "FinalizedFeaturesEpoch": 1,
+                        "FinalizedFeatures": [
+                            {"Name": name, "MinVersionLevel": level, "MaxVersionLevel": level}
+                            for name, level in levels.items()
+                        ],
+                    },
+                    version,
+                )
                 connection.sendall(struct.pack(">i", len(body)) + body)
                 connection.recv(4096)
+
         threading.Thread(target=respond, daemon=True).start()
 
     def assert_passes_the_check(self):

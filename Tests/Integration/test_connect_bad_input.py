@@ -28,34 +28,50 @@ class BadInput(SinkTestCase):
     @classmethod
     def make_worker(cls):
         return StandaloneWorker(
-            cls.cluster, cls.directory, cls.cluster.port_base + 60, file_connector_directories=cls.directory,
+            cls.cluster,
+            cls.directory,
+            cls.cluster.port_base + 60,
+            file_connector_directories=cls.directory,
             config_providers="directory",
-            config_providers_directory_class="org.apache.kafka.common.config.provider.DirectoryConfigProvider")
+            config_providers_directory_class="org.apache.kafka.common.config.provider.DirectoryConfigProvider",
+        )
 
     def sink(self, **more):
         return {"connector.class": "FileStreamSink", "file": f"{self.directory}/out", "topics": "t", **more}
 
     def source(self, name, **more):
-        return {"connector.class": "FileStreamSource", "file": f"{self.directory}/{name}", "topic": name, **STRINGS,
-                **more}
+        return {
+            "connector.class": "FileStreamSource",
+            "file": f"{self.directory}/{name}",
+            "topic": name,
+            **STRINGS,
+            **more,
+        }
 
     def dry_run(self, record, **settings):
-        status, body = self.worker.request("POST", "/dry-run",
-                                           {"config": self.sink(name="dry", **settings), "record": record})
+        status, body = self.worker.request(
+            "POST", "/dry-run", {"config": self.sink(name="dry", **settings), "record": record}
+        )
         self.assertEqual(status, 200, body)
         return body["steps"]
 
     def test_invalid_topic_names_in_settings_and_offsets_are_rejected(self):
         for name in HUGE, "a b", "..":
-            for config in (self.sink(topics=f"t,{name}"), self.sink(**{"errors.deadletterqueue.topic.name": name}),
-                           self.source("in", **{"offsets.storage.topic": name})):
+            for config in (
+                self.sink(topics=f"t,{name}"),
+                self.sink(**{"errors.deadletterqueue.topic.name": name}),
+                self.source("in", **{"offsets.storage.topic": name}),
+            ):
                 self.assert_rejected(config, "A topic name has 1 to 249")
         self.addCleanup(self.worker.delete, "stopped")
-        self.worker.request("POST", "/connectors", {"name": "stopped", "config": self.sink(),
-                                                    "initial_state": "STOPPED"})
+        self.worker.request(
+            "POST", "/connectors", {"name": "stopped", "config": self.sink(), "initial_state": "STOPPED"}
+        )
         # The two names have different bytes, but are equal as Swift strings.
-        offsets = [{"partition": {"kafka_topic": topic, "kafka_partition": 0}, "offset": {"kafka_offset": 1}}
-                   for topic in ("\u00e9", "e\u0301")]
+        offsets = [
+            {"partition": {"kafka_topic": topic, "kafka_partition": 0}, "offset": {"kafka_offset": 1}}
+            for topic in ("\u00e9", "e\u0301")
+        ]
         self.assertEqual(self.worker.request("PATCH", "/connectors/stopped/offsets", {"offsets": offsets})[0], 400)
 
     def test_a_source_record_with_an_invalid_topic_fails_the_task_or_is_skipped(self):
@@ -72,8 +88,9 @@ class BadInput(SinkTestCase):
         copies = {"fields": ",".join("a" * 200), "headers": ",".join("h" * 200), "operation": "copy"}
         steps = self.dry_run({"value": {"a": "x" * 100_000}}, **transforms(("HeaderFrom$Value", copies)))
         self.assertIn("Use a smaller sample", steps[-1]["error"] or "")
-        self.assert_rejected(self.sink(**transforms(("TimestampRouter", {"topic.format": "${topic}" * 200}))),
-                             "at most 1000 bytes")
+        self.assert_rejected(
+            self.sink(**transforms(("TimestampRouter", {"topic.format": "${topic}" * 200}))), "at most 1000 bytes"
+        )
 
     def test_a_topic_pattern_that_backtracks_does_not_stall_other_connectors(self):
         self.produce("w" * 100, ["unused"])
@@ -81,8 +98,15 @@ class BadInput(SinkTestCase):
         self.create("backtracking", self.sink(topics="", **{"topics.regex": r"(\w+\.?)*\d"}))
         self.assertIn("Simplify the regular expression", self.failure("backtracking"))
         output = f"{self.directory}/matches"
-        self.create("matching", self.sink(topics="", file=output, **STRINGS, **{
-            "topics.regex": r"match-\p{Digit}", "consumer.override.metadata.max.age.ms": "200"}))
+        self.create(
+            "matching",
+            self.sink(
+                topics="",
+                file=output,
+                **STRINGS,
+                **{"topics.regex": r"match-\p{Digit}", "consumer.override.metadata.max.age.ms": "200"},
+            ),
+        )
         eventually(lambda: lines_of(output) == ["one"], self.worker.log)
         self.produce("match-x", ["unused"])
         self.produce("match-2", ["two"])
@@ -104,8 +128,9 @@ class BadInput(SinkTestCase):
         for name in names:
             self.addCleanup(self.worker.delete, quote(name, safe=""))
             self.worker.request("POST", "/connectors", {"name": name, "config": self.sink(), "initial_state": "PAUSED"})
-        self.assertEqual([self.worker.request("GET", f"/connectors/{quote(name, safe='')}")[1].get("name")
-                          for name in names], names)
+        self.assertEqual(
+            [self.worker.request("GET", f"/connectors/{quote(name, safe='')}")[1].get("name") for name in names], names
+        )
         # This name has other bytes than the last one, but is equal to it as a Swift string.
         path = "/connectors/" + quote("e\u0301")
         self.assertEqual(self.worker.request("PUT", path + "/config", self.sink())[0], 409)
@@ -115,20 +140,38 @@ class BadInput(SinkTestCase):
         append(f"{self.directory}/secret", ["hunter2("])
         variable = f"${{directory:{self.directory}:secret}}"
         for patterns in variable, f"a,{variable}":
-            config = {"connector.class": "JdbcSource", "connection.url": "jdbc:postgresql://127.0.0.1:1/db",
-                      "mode": "bulk", "table.include.list": patterns}
+            config = {
+                "connector.class": "JdbcSource",
+                "connection.url": "jdbc:postgresql://127.0.0.1:1/db",
+                "mode": "bulk",
+                "table.include.list": patterns,
+            }
             message = self.worker.request("PUT", "/connectors/leak/config", config)[1]["message"]
             self.assertIn("'[hidden]' is invalid", message)
             self.assertNotIn("hunter2", message)
 
     def test_no_part_of_a_wrongly_escaped_password_is_reported(self):
         login = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="u" password="a"hunter2";'
-        status, body = self.worker.request("PUT", "/connectors/jaas/config", self.sink(**{
-            "consumer.override.security.protocol": "SASL_PLAINTEXT", "consumer.override.sasl.mechanism": "PLAIN",
-            "consumer.override.sasl.jaas.config": login}))
+        status, body = self.worker.request(
+            "PUT",
+            "/connectors/jaas/config",
+            self.sink(
+                **{
+                    "consumer.override.security.protocol": "SASL_PLAINTEXT",
+                    "consumer.override.sasl.mechanism": "PLAIN",
+                    "consumer.override.sasl.jaas.config": login,
+                }
+            ),
+        )
         self.assertEqual(status, 400)
-        self.create("url", {"connector.class": "JdbcSource", "mode": "bulk",
-                            "connection.url": "jdbc:postgresql://127.0.0.1:1/db?password=a&hunter2&unknown=1"})
+        self.create(
+            "url",
+            {
+                "connector.class": "JdbcSource",
+                "mode": "bulk",
+                "connection.url": "jdbc:postgresql://127.0.0.1:1/db?password=a&hunter2&unknown=1",
+            },
+        )
         eventually(lambda: "urlParametersIgnored" in self.worker.log(), "the warning")
         self.assertNotIn("hunter2", body["message"] + self.worker.log())
 
@@ -136,23 +179,36 @@ class BadInput(SinkTestCase):
         with open(f"{self.directory}/token", "w") as file:
             file.write("hunter2")
         schema = {"type": "string", "default": f"${{directory:{self.directory}:token}}"}
-        steps = self.dry_run({"encoding": "base64", "value": "bnVsbA=="},
-                             **{"value.converter": "JsonConverter",
-                                "value.converter.schema.content": json.dumps(schema)})
+        steps = self.dry_run(
+            {"encoding": "base64", "value": "bnVsbA=="},
+            **{"value.converter": "JsonConverter", "value.converter.schema.content": json.dumps(schema)},
+        )
         self.assertEqual(steps[0]["record"]["value"], schema["default"])
 
     def test_a_web_page_cannot_create_a_connector_without_a_preflight_request(self):
         body = json.dumps({"name": "forged", "config": self.sink()})
         with socket.create_connection(("127.0.0.1", self.worker.port), timeout=120) as connection:
-            connection.sendall(("POST /connectors HTTP/1.1\r\nHost: localhost\r\nOrigin: https://example.com\r\n"
-                                f"Content-Length: {len(body)}\r\n\r\n{body}").encode())
+            connection.sendall(
+                (
+                    "POST /connectors HTTP/1.1\r\nHost: localhost\r\nOrigin: https://example.com\r\n"
+                    f"Content-Length: {len(body)}\r\n\r\n{body}"
+                ).encode()
+            )
             self.assertIn(b" 403 ", connection.recv(100))
 
     def test_a_key_cannot_send_an_http_request_to_the_parent_resource(self):
         endpoint = self.endpoint(lambda _: (200, {}, b""))
         self.produce("dots", [None], key="..")
-        self.create("dots", {"connector.class": "HttpSink", "topics": "dots", "behavior.on.null.values": "delete",
-                             "http.api.url": endpoint.url + "/items/${key}", **STRINGS})
+        self.create(
+            "dots",
+            {
+                "connector.class": "HttpSink",
+                "topics": "dots",
+                "behavior.on.null.values": "delete",
+                "http.api.url": endpoint.url + "/items/${key}",
+                **STRINGS,
+            },
+        )
         self.assertIn("would form the path segment", self.failure("dots"))
         self.assertEqual(endpoint.requests, [])
 
@@ -167,10 +223,10 @@ class CorruptInternalTopics(WorkerTestCase):
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
         for topic, key, last in [
             ("config", f"connector-{HUGE}", {"properties": source}),
-            ("config", f"task-in-{2 ** 63 - 1}", {"properties": {}}),
-            ("config", "tasks-fencing-in", {"task-count": 2 ** 63 - 1}),
+            ("config", f"task-in-{2**63 - 1}", {"properties": {}}),
+            ("config", "tasks-fencing-in", {"task-count": 2**63 - 1}),
             ("config", "commit-in", {"tasks": 3}),
-            ("status", "status-task-in-0", {"state": "FAILED", "generation": 2 ** 63 - 1, "worker_id": ""}),
+            ("status", "status-task-in-0", {"state": "FAILED", "generation": 2**63 - 1, "worker_id": ""}),
             ("offset", '["in",null]', {"a": []}),
         ]:
             for value in None, b"", b"\xff", "null", "[" * 5000, json.dumps(last):
@@ -179,11 +235,13 @@ class CorruptInternalTopics(WorkerTestCase):
         append(source["file"], ["line"])
         self.create("in", source)
         eventually(lambda: len(self.reader.read("in")) == 1, self.worker.log)
-        status, body = self.worker.request("PUT", "/connectors/in/config",
-                                           {**source, "offsets.storage.topic": "g-config"})
+        status, body = self.worker.request(
+            "PUT", "/connectors/in/config", {**source, "offsets.storage.topic": "g-config"}
+        )
         self.assertEqual(status, 400, body)
 
     def test_a_sink_cannot_use_the_group_of_the_workers(self):
         sink = {"connector.class": "FileStreamSink", "topics": "t", "consumer.override.group.id": "g"}
-        self.assertIn("is the group of the workers",
-                      self.worker.request("PUT", "/connectors/s/config", sink)[1]["message"])
+        self.assertIn(
+            "is the group of the workers", self.worker.request("PUT", "/connectors/s/config", sink)[1]["message"]
+        )

@@ -15,13 +15,19 @@ from test_connect_standalone import STRINGS, lines_of
 class CustomWorkers(WorkerTestCase):
     @classmethod
     def make_worker(cls):
-        return distributed_worker(cls.cluster, cls.directory, cls.cluster.port_base + 60, "custom",
-                                  [program("ConnectScenarios"), "connect-distributed"],
-                                  exactly_once_source_support="enabled")
+        return distributed_worker(
+            cls.cluster,
+            cls.directory,
+            cls.cluster.port_base + 60,
+            "custom",
+            [program("ConnectScenarios"), "connect-distributed"],
+            exactly_once_source_support="enabled",
+        )
 
     def test_the_example_continues_from_its_offset_after_a_restart(self):
-        worker = StandaloneWorker(self.cluster, self.directory, self.cluster.port_base + 61,
-                                  [program("CounterWorker"), "connect-standalone"])
+        worker = StandaloneWorker(
+            self.cluster, self.directory, self.cluster.port_base + 61, [program("CounterWorker"), "connect-standalone"]
+        )
         self.addCleanup(worker.kill)
         for count in 3, 5:
             worker.start().create("counter", {"connector.class": "Counter", "topic": "counted", "count": count})
@@ -34,8 +40,10 @@ class CustomWorkers(WorkerTestCase):
         self.worker.wait("numbers", lambda: "number=9 " in self.worker.log(), "the last commitRecord")
         self.assertEqual(self.worker.offset("numbers"), {"last": 9})
         self.assertEqual(self.reader.payloads("numbers"), [1, 2, 3, 7, 8, 9])
-        self.assertEqual(re.findall(r"recordCommitted .*isStored=(\w+)", self.worker.log()),
-                         ["true"] * 3 + ["false"] * 3 + ["true"] * 3)
+        self.assertEqual(
+            re.findall(r"recordCommitted .*isStored=(\w+)", self.worker.log()),
+            ["true"] * 3 + ["false"] * 3 + ["true"] * 3,
+        )
 
     def test_a_sink_that_stores_its_offsets_with_the_data_receives_each_record_once(self):
         path, producer = f"{self.directory}/ledger", Producer({"bootstrap.servers": self.cluster.bootstrap})

@@ -16,13 +16,26 @@ from test_connect_standalone import STRINGS, append, fetch, lines_of, make_certi
 
 def distributed_worker(cluster, directory, port, group, command=None, **properties):
     """Returns a worker of the Connect cluster `group`, which has not started yet."""
-    topics = {f"{kind}.storage.{key}": value for kind in ("config", "offset", "status")
-              for key, value in (("topic", f"{group}-{kind}"), ("replication.factor", min(cluster.size, 3)))}
+    topics = {
+        f"{kind}.storage.{key}": value
+        for kind in ("config", "offset", "status")
+        for key, value in (("topic", f"{group}-{kind}"), ("replication.factor", min(cluster.size, 3)))
+    }
     return StandaloneWorker(
-        cluster, directory, port, command or [MARTLET[0], "connect-distributed"], group_id=group, **topics,
-        offset_storage_file_filename=None, offset_storage_partitions=2, status_storage_partitions=2,
-        heartbeat_interval_ms=500, file_connector_directories=directory, task_shutdown_graceful_timeout_ms=30000,
-        **properties)
+        cluster,
+        directory,
+        port,
+        command or [MARTLET[0], "connect-distributed"],
+        group_id=group,
+        **topics,
+        offset_storage_file_filename=None,
+        offset_storage_partitions=2,
+        status_storage_partitions=2,
+        heartbeat_interval_ms=500,
+        file_connector_directories=directory,
+        task_shutdown_graceful_timeout_ms=30000,
+        **properties,
+    )
 
 
 class DistributedWorkerTests(unittest.TestCase):
@@ -31,8 +44,12 @@ class DistributedWorkerTests(unittest.TestCase):
 
     def setUp(self):
         self.cluster = self.start_cluster(
-            group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1, transaction_state_log_num_partitions=1,
-            transaction_state_log_replication_factor=1, transaction_state_log_min_isr=1)
+            group_initial_rebalance_delay_ms=0,
+            offsets_topic_num_partitions=1,
+            transaction_state_log_num_partitions=1,
+            transaction_state_log_replication_factor=1,
+            transaction_state_log_min_isr=1,
+        )
         self.directory = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-connect-"))
         self.reader = TopicReader(self.cluster)
         self.addCleanup(self.reader.close)
@@ -40,19 +57,27 @@ class DistributedWorkerTests(unittest.TestCase):
 
     def start_workers(self, count, **properties):
         for number in range(count):
-            worker = distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, "g",
-                                        **properties)
+            worker = distributed_worker(
+                self.cluster, self.directory, self.cluster.port_base + 60 + number, "g", **properties
+            )
             self.addCleanup(worker.kill)
             self.workers.append(worker.start())
         return self.workers
 
     def wait_for(self, expected, read):
-        logs = lambda: "\n".join(worker.log()[-2500:] for worker in self.workers)
+        def logs():
+            return "\n".join(worker.log()[-2500:] for worker in self.workers)
+
         eventually(lambda: read() == expected, lambda: f"{expected}, not {read()}\n{logs()}")
 
     def source(self, name, /, **more):
-        return {"connector.class": "FileStreamSource", "file": f"{self.directory}/{name}.in", "topic": name, **STRINGS,
-                **more}
+        return {
+            "connector.class": "FileStreamSource",
+            "file": f"{self.directory}/{name}.in",
+            "topic": name,
+            **STRINGS,
+            **more,
+        }
 
     def owner(self, name, via):
         """Returns the worker on which the connector's first task is running, or None."""
@@ -141,8 +166,10 @@ class DistributedWorkerTests(unittest.TestCase):
             worker = distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, kind)
             self.addCleanup(worker.kill)
             self.workers.append(worker.start())
-            worker.create(kind, {"connector.class": "FileStreamSink", "file": f"{self.directory}/{kind}.out",
-                                 "topics": "t", **STRINGS})
+            worker.create(
+                kind,
+                {"connector.class": "FileStreamSink", "file": f"{self.directory}/{kind}.out", "topics": "t", **STRINGS},
+            )
             self.wait_for(["RUNNING"] * 2, lambda: states(worker, kind))
             run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete", "--topic", f"{kind}-{kind}")
         self.cluster.create_topic("config-config", partitions=1, cleanup_policy="compact")
@@ -150,8 +177,9 @@ class DistributedWorkerTests(unittest.TestCase):
             self.wait_for(True, lambda: "was deleted" in worker.request("GET", "/health")[1]["message"])
         append(f"{self.directory}/t.in", ["one"])
         configs, offsets, statuses = self.workers
-        self.assertIn("config-config was deleted",
-                      configs.request("PUT", "/connectors/in/config", self.source("t"))[1]["message"])
+        self.assertIn(
+            "config-config was deleted", configs.request("PUT", "/connectors/in/config", self.source("t"))[1]["message"]
+        )
         self.assertEqual(configs.request("GET", "/connectors/config/config")[1]["topics"], "t")
         offsets.create("in", self.source("t"))
         self.assertIn("offset-offset was deleted", eventually(lambda: offsets.failure("in"), offsets.log))
@@ -162,9 +190,11 @@ class DistributedWorkerTests(unittest.TestCase):
 
     def test_a_generated_worker_file_may_list_a_config_provider_that_is_not_available(self):
         [worker] = self.start_workers(
-            1, config_providers="secrets,env",
+            1,
+            config_providers="secrets,env",
             config_providers_secrets_class="io.strimzi.kafka.KubernetesSecretConfigProvider",
-            config_providers_env_class="org.apache.kafka.common.config.provider.EnvVarConfigProvider")
+            config_providers_env_class="org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+        )
         self.wait_for(True, lambda: "Connectors that use this config provider will fail" in worker.log())
         worker.create("plain", self.source("t", note="${env:HOME}"))
         status, body = worker.request("PUT", "/connectors/secret/config", self.source("t", note="${secrets:a/b:c}"))
@@ -173,16 +203,30 @@ class DistributedWorkerTests(unittest.TestCase):
     def test_workers_use_https_and_the_users_of_a_jaas_file(self):
         pem, certificate = make_certificate(self.directory, "worker")
         append(f"{self.directory}/users", ["ann=secret"])
-        append(f"{self.directory}/jaas", ["KafkaConnect { org.apache.kafka.connect.rest.basic.auth.extension."
-                                          f'PropertyFileLoginModule required file="{self.directory}/users"; }};'])
-        tls = {"ssl.keystore.type": "PEM", "ssl.keystore.location": pem, "ssl.truststore.type": "PEM",
-               "ssl.truststore.location": certificate}
+        append(
+            f"{self.directory}/jaas",
+            [
+                "KafkaConnect { org.apache.kafka.connect.rest.basic.auth.extension."
+                f'PropertyFileLoginModule required file="{self.directory}/users"; }};'
+            ],
+        )
+        tls = {
+            "ssl.keystore.type": "PEM",
+            "ssl.keystore.location": pem,
+            "ssl.truststore.type": "PEM",
+            "ssl.truststore.location": certificate,
+        }
         for port in self.cluster.port_base + 60, self.cluster.port_base + 61:
             worker = distributed_worker(
-                self.cluster, self.directory, port, "g", listeners=f"https://127.0.0.1:{port}",
+                self.cluster,
+                self.directory,
+                port,
+                "g",
+                listeners=f"https://127.0.0.1:{port}",
                 rest_extension_classes="org.apache.kafka.connect.rest.basic.auth.extension."
-                                       "BasicAuthSecurityRestExtension",
-                **{f"listeners.https.{key}": value for key, value in {**tls, "ssl.client.auth": "required"}.items()})
+                "BasicAuthSecurityRestExtension",
+                **{f"listeners.https.{key}": value for key, value in {**tls, "ssl.client.auth": "required"}.items()},
+            )
             self.addCleanup(worker.kill)
             worker.url, worker.context = f"https://127.0.0.1:{port}", ssl.create_default_context(cafile=certificate)
             worker.context.load_cert_chain(pem)
@@ -205,8 +249,9 @@ class DistributedWorkerTests(unittest.TestCase):
 
     def test_workers_with_older_protocols_form_a_cluster_that_still_requires_signatures(self):
         for number, protocol in enumerate(["compatible", "eager"]):
-            worker = distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, "g",
-                                        connect_protocol=protocol)
+            worker = distributed_worker(
+                self.cluster, self.directory, self.cluster.port_base + 60 + number, "g", connect_protocol=protocol
+            )
             self.addCleanup(worker.kill)
             self.workers.append(worker.start())
             self.wait_for(True, lambda: f"protocol={protocol}" in worker.log())
@@ -219,29 +264,49 @@ class DistributedWorkerTests(unittest.TestCase):
         self.assertRegex(metrics, r"rebalance_metrics_time_since_last_rebalance_ms \d+")
 
     def test_the_tool_creates_the_internal_topics_for_a_worker_that_may_not(self):
-        worker = distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60, "g",
-                                    internal_topics_automatic_creation_enable="false",
-                                    status_storage_retention_ms=1234)
+        worker = distributed_worker(
+            self.cluster,
+            self.directory,
+            self.cluster.port_base + 60,
+            "g",
+            internal_topics_automatic_creation_enable="false",
+            status_storage_retention_ms=1234,
+        )
         self.addCleanup(worker.kill)
         for line in "Created internal topic", "Internal topic already exists":
-            self.assertEqual(run("connect-internal-topics", "create", "--worker-config", worker.config).stdout,
-                             "".join(f"{line}: g-{kind}\n" for kind in ("offset", "config", "status")))
-        self.assertRegex(run("topics", "--bootstrap-server", self.cluster.bootstrap, "--describe").stdout,
-                         r"g-status.*PartitionCount: 2.*retention.ms=1234")
+            self.assertEqual(
+                run("connect-internal-topics", "create", "--worker-config", worker.config).stdout,
+                "".join(f"{line}: g-{kind}\n" for kind in ("offset", "config", "status")),
+            )
+        self.assertRegex(
+            run("topics", "--bootstrap-server", self.cluster.bootstrap, "--describe").stdout,
+            r"g-status.*PartitionCount: 2.*retention.ms=1234",
+        )
         worker.start()
-        self.assertEqual(run("connect-internal-topics", "create", "--worker-config", "absent", check=False).returncode,
-                         2)
+        self.assertEqual(
+            run("connect-internal-topics", "create", "--worker-config", "absent", check=False).returncode, 2
+        )
 
     def test_the_status_of_a_source_reports_that_kafka_accepts_no_records(self):
         [worker] = self.start_workers(1)
         append(f"{self.directory}/t.in", ["one"])
         worker.create("in", self.source("t", **{"producer.override.bootstrap.servers": "127.0.0.1:1"}))
-        self.wait_for(True, lambda: "task 0 is retrying: Kafka has acknowledged no record"
-                      in run("connect", "--url", worker.url, "status", "in").stdout)
+        self.wait_for(
+            True,
+            lambda: (
+                "task 0 is retrying: Kafka has acknowledged no record"
+                in run("connect", "--url", worker.url, "status", "in").stdout
+            ),
+        )
 
     def test_a_worker_does_not_start_with_unsuitable_internal_topics(self):
-        worker = distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60, "g",
-                                    internal_topics_automatic_creation_enable="false")
+        worker = distributed_worker(
+            self.cluster,
+            self.directory,
+            self.cluster.port_base + 60,
+            "g",
+            internal_topics_automatic_creation_enable="false",
+        )
         self.addCleanup(worker.kill)
         self.assertRaisesRegex(AssertionError, "g-offset does not exist", worker.start)
         for kind in "offset", "status", "config":

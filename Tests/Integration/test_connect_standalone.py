@@ -41,9 +41,27 @@ def states(worker, name):
 def make_certificate(directory, name):
     """Creates a key with a self-signed certificate for 127.0.0.1. Returns the paths of both and of the certificate."""
     pem, certificate = f"{directory}/{name}.pem", f"{directory}/{name}.crt"
-    done = subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                           "-subj", "/CN=worker", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", pem],
-                          check=True, capture_output=True, text=True)
+    done = subprocess.run(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-nodes",
+            "-subj",
+            "/CN=worker",
+            "-addext",
+            "subjectAltName=IP:127.0.0.1",
+            "-keyout",
+            pem,
+        ],
+        check=True,
+        capture_output=True,
+        text=True,
+    )
     append(pem, [done.stdout])
     append(certificate, [done.stdout])
     return pem, certificate
@@ -64,22 +82,39 @@ class StandaloneWorkerTests(WorkerTestCase):
     @classmethod
     def make_worker(cls):
         return StandaloneWorker(
-            cls.cluster, cls.directory, cls.cluster.port_base + 60, file_connector_directories=cls.directory,
-            config_providers="file", task_restart_backoff_ms=200, task_restart_backoff_max_ms=500,
+            cls.cluster,
+            cls.directory,
+            cls.cluster.port_base + 60,
+            file_connector_directories=cls.directory,
+            config_providers="file",
+            task_restart_backoff_ms=200,
+            task_restart_backoff_max_ms=500,
             config_providers_file_class="org.apache.kafka.common.config.provider.FileConfigProvider",
-            connector_client_config_override_policy="Allowlist", task_shutdown_graceful_timeout_ms=30000,
-            connector_client_config_override_allowlist="max.request.size")
+            connector_client_config_override_policy="Allowlist",
+            task_shutdown_graceful_timeout_ms=30000,
+            connector_client_config_override_allowlist="max.request.size",
+        )
 
     def path(self, name):
         return os.path.join(self.directory, name)
 
     def source(self, name, **more):
-        return {"connector.class": "FileStreamSource", "file": self.path(f"{name}.in"), "topic": name, **STRINGS,
-                **more}
+        return {
+            "connector.class": "FileStreamSource",
+            "file": self.path(f"{name}.in"),
+            "topic": name,
+            **STRINGS,
+            **more,
+        }
 
     def sink(self, topic, **more):
-        return {"connector.class": "FileStreamSink", "file": self.path(f"{topic}.out"), "topics": topic, **STRINGS,
-                **more}
+        return {
+            "connector.class": "FileStreamSink",
+            "file": self.path(f"{topic}.out"),
+            "topics": topic,
+            **STRINGS,
+            **more,
+        }
 
     def produce(self, topic, values):
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap})
@@ -97,8 +132,9 @@ class StandaloneWorkerTests(WorkerTestCase):
 
     def metrics(self, connector):
         """Returns the metrics of a connector with one task, without the prefix of their names."""
-        samples = re.findall(rf'(?m)^kafka_connect_(\w+){{connector="{connector}".*}} (\S+)$',
-                             fetch(self.worker.url + "/metrics")[2])
+        samples = re.findall(
+            rf'(?m)^kafka_connect_(\w+){{connector="{connector}".*}} (\S+)$', fetch(self.worker.url + "/metrics")[2]
+        )
         return {name: float(value) for name, value in samples}
 
     def texts(self, topic):
@@ -112,8 +148,10 @@ class StandaloneWorkerTests(WorkerTestCase):
             self.create(name, config)
         self.wait_for(3000, lambda: len(lines_of(self.path("pipe.out"))))
         self.wait_for({"out": {"topics": ["pipe"]}}, lambda: self.expect(200, "GET", "/connectors/out/topics"))
-        self.assertIn('source_record_write_total{connector="in",task="0"} 3000\n',
-                      fetch(f"http://127.0.0.1:{self.worker.port}/metrics")[2])
+        self.assertIn(
+            'source_record_write_total{connector="in",task="0"} 3000\n',
+            fetch(f"http://127.0.0.1:{self.worker.port}/metrics")[2],
+        )
         self.assertEqual(self.worker.terminate(), 0)
         append(self.path("pipe.in"), lines[3000:])
         self.worker.start()
@@ -137,12 +175,14 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.assertEqual(self.texts("crud"), [])
         self.expect(202, "PUT", f"{path}/resume")
         eventually(lambda: self.expect(200, "GET", f"{path}/tasks")[0]["config"]["topic"] == "crud2", "new tasks")
-        self.assertEqual(self.expect(202, "POST", f"{path}/restart?includeTasks=true")["tasks"][0]["state"],
-                         "RESTARTING")
+        self.assertEqual(
+            self.expect(202, "POST", f"{path}/restart?includeTasks=true")["tasks"][0]["state"], "RESTARTING"
+        )
         self.expect(204, "POST", f"{path}/tasks/0/restart")
         self.expect(404, "POST", f"{path}/tasks/1/restart")
-        self.assertEqual(set(self.expect(200, "GET", "/connectors?expand=info&expand=status")[name]),
-                         {"info", "status"})
+        self.assertEqual(
+            set(self.expect(200, "GET", "/connectors?expand=info&expand=status")[name]), {"info", "status"}
+        )
         self.expect(204, "DELETE", path)
         self.assertEqual(self.expect(404, "GET", path), {"error_code": 404, "message": f"Connector {name} not found"})
 
@@ -168,17 +208,30 @@ class StandaloneWorkerTests(WorkerTestCase):
             self.assertEqual(self.expect(200, "GET", f"/connectors/{name}/offsets"), {"offsets": []})
 
     def test_validation_reports_each_invalid_setting(self):
-        invalid = {"tasks.max": "0", "value.converter": "Thrift", "topics.regex": ".*", "consumer.override.group.id": "g"}
+        invalid = {
+            "tasks.max": "0",
+            "value.converter": "Thrift",
+            "topics.regex": ".*",
+            "consumer.override.group.id": "g",
+        }
         for key, value in invalid.items():
-            result = self.expect(200, "PUT", "/connector-plugins/FileStreamSink/config/validate",
-                                 self.sink("t", name="n", **{key: value}))
+            result = self.expect(
+                200,
+                "PUT",
+                "/connector-plugins/FileStreamSink/config/validate",
+                self.sink("t", name="n", **{key: value}),
+            )
             self.assertIn(key, [entry["value"]["name"] for entry in result["configs"] if entry["value"]["errors"]])
         transform = {"transforms": "r", "transforms.r.type": "RegexRouter"}
-        self.assertIn("transforms.r.regex",
-                      self.expect(400, "PUT", "/connectors/n/config", self.sink("t", **transform))["message"])
+        self.assertIn(
+            "transforms.r.regex",
+            self.expect(400, "PUT", "/connectors/n/config", self.sink("t", **transform))["message"],
+        )
         negated = {"transforms": "f", "transforms.f.type": "Filter", "transforms.f.negate": "true"}
-        self.assertIn("no predicate to negate",
-                      self.expect(400, "PUT", "/connectors/n/config", self.sink("t", **negated))["message"])
+        self.assertIn(
+            "no predicate to negate",
+            self.expect(400, "PUT", "/connectors/n/config", self.sink("t", **negated))["message"],
+        )
         unknown = self.expect(400, "PUT", "/connectors/n/config", {"connector.class": "com.example.Missing"})
         self.assertIn("FileStreamSinkConnector", unknown["message"])
         huge = {"name": "n", "config": self.sink("t", **{str(number): "" for number in range(100_000)})}
@@ -191,26 +244,45 @@ class StandaloneWorkerTests(WorkerTestCase):
         config = self.sink("poison", **{"value.converter": "JsonConverter", "value.converter.schemas.enable": "false"})
         self.create("poison", config)
         self.assertIn("offset 1 of poison-0", eventually(lambda: self.worker.failure("poison"), "the failure"))
-        self.worker.create("poison", {
-            **config, "errors.tolerance": "all", "errors.deadletterqueue.topic.name": "dead",
-            "errors.deadletterqueue.topic.replication.factor": "1",
-                                      "errors.deadletterqueue.context.headers.enable": "true"})
+        self.worker.create(
+            "poison",
+            {
+                **config,
+                "errors.tolerance": "all",
+                "errors.deadletterqueue.topic.name": "dead",
+                "errors.deadletterqueue.topic.replication.factor": "1",
+                "errors.deadletterqueue.context.headers.enable": "true",
+            },
+        )
         self.wait_for({"kafka_offset": 3}, lambda: self.worker.offset("poison"))
         self.assertEqual(lines_of(self.path("poison.out")), ["1", "3"])
         [letter] = self.reader.read("dead")
         headers = dict(letter.headers())
-        self.assertEqual((letter.value(), headers["__connect.errors.offset"], headers["__connect.errors.stage"]),
-                         (b"{bad", b"1", b"VALUE_CONVERTER"))
-        expected = {"task_error_metrics_total_record_errors": 2, "task_error_metrics_total_records_skipped": 1,
-                    "task_error_metrics_deadletterqueue_produce_requests": 1, "connector_task_metrics_failure_total": 1,
-                    "sink_task_metrics_partition_count": 1, "sink_task_metrics_sink_record_active_count": 0,
-                    "connect_worker_metrics_connector_running_task_count": 1,
-                    "connect_worker_metrics_connector_failed_task_count": 0}
+        self.assertEqual(
+            (letter.value(), headers["__connect.errors.offset"], headers["__connect.errors.stage"]),
+            (b"{bad", b"1", b"VALUE_CONVERTER"),
+        )
+        expected = {
+            "task_error_metrics_total_record_errors": 2,
+            "task_error_metrics_total_records_skipped": 1,
+            "task_error_metrics_deadletterqueue_produce_requests": 1,
+            "connector_task_metrics_failure_total": 1,
+            "sink_task_metrics_partition_count": 1,
+            "sink_task_metrics_sink_record_active_count": 0,
+            "connect_worker_metrics_connector_running_task_count": 1,
+            "connect_worker_metrics_connector_failed_task_count": 0,
+        }
         self.wait_for(expected, lambda: {name: self.metrics("poison").get(name) for name in expected})
-        for name in ("sink_task_metrics_sink_record_read_rate", "sink_task_metrics_put_batch_max_time_ms",
-                     "connector_task_metrics_offset_commit_avg_time_ms", "connector_task_metrics_running_ratio",
-                     "connector_task_metrics_offset_commit_success_percentage", "connector_task_metrics_batch_size_avg",
-                     "task_error_metrics_last_error_timestamp", "connector_metrics_info"):
+        for name in (
+            "sink_task_metrics_sink_record_read_rate",
+            "sink_task_metrics_put_batch_max_time_ms",
+            "connector_task_metrics_offset_commit_avg_time_ms",
+            "connector_task_metrics_running_ratio",
+            "connector_task_metrics_offset_commit_success_percentage",
+            "connector_task_metrics_batch_size_avg",
+            "task_error_metrics_last_error_timestamp",
+            "connector_metrics_info",
+        ):
             self.assertGreater(self.metrics("poison")[name], 0, name)
 
     def test_a_source_offset_does_not_pass_a_record_that_kafka_rejects(self):
@@ -225,13 +297,27 @@ class StandaloneWorkerTests(WorkerTestCase):
 
     def test_transforms_route_records_to_topics_that_the_worker_creates(self):
         append(self.path("routed.in"), ["one"])
-        self.create("routed", self.source("routed", **{
-            "transforms": "never,route", "transforms.route.type": "RegexRouter", "transforms.route.regex": "(.*)",
-            "transforms.route.replacement": "wide-$1", "transforms.never.type": "Filter", "predicates": "p",
-            "transforms.never.predicate": "p", "predicates.p.type": "RecordIsTombstone",
-            "topic.creation.default.partitions": "1", "topic.creation.default.replication.factor": "1",
-            "topic.creation.groups": "wide", "topic.creation.wide.include": "wide-.*",
-                                                       "topic.creation.wide.partitions": "4"}))
+        self.create(
+            "routed",
+            self.source(
+                "routed",
+                **{
+                    "transforms": "never,route",
+                    "transforms.route.type": "RegexRouter",
+                    "transforms.route.regex": "(.*)",
+                    "transforms.route.replacement": "wide-$1",
+                    "transforms.never.type": "Filter",
+                    "predicates": "p",
+                    "transforms.never.predicate": "p",
+                    "predicates.p.type": "RecordIsTombstone",
+                    "topic.creation.default.partitions": "1",
+                    "topic.creation.default.replication.factor": "1",
+                    "topic.creation.groups": "wide",
+                    "topic.creation.wide.include": "wide-.*",
+                    "topic.creation.wide.partitions": "4",
+                },
+            ),
+        )
         self.wait_for({"position": 4}, lambda: self.worker.offset("routed"))
         topics = AdminClient({"bootstrap.servers": self.cluster.bootstrap}).list_topics(timeout=60).topics
         self.assertEqual(len(topics["wide-routed"].partitions), 4)
@@ -258,10 +344,13 @@ class StandaloneWorkerTests(WorkerTestCase):
         info = self.expect(200, "GET", "/")
         self.assertEqual(info["kafka_cluster_id"], self.cluster.cluster_id)
         self.assertIn(f"(Kafka {info['version']})", run("version").stdout)
-        self.assertEqual({plugin["type"] for plugin in self.expect(200, "GET", "/connector-plugins")},
-                         {"source", "sink"})
-        self.assertLess({"topics", "config.action.reload", "connector.plugin.version"},
-                        {key["name"] for key in self.expect(200, "GET", "/connector-plugins/FileStreamSink/config")})
+        self.assertEqual(
+            {plugin["type"] for plugin in self.expect(200, "GET", "/connector-plugins")}, {"source", "sink"}
+        )
+        self.assertLess(
+            {"topics", "config.action.reload", "connector.plugin.version"},
+            {key["name"] for key in self.expect(200, "GET", "/connector-plugins/FileStreamSink/config")},
+        )
         changed = self.expect(200, "PUT", "/admin/loggers/org.apache.kafka.connect.file", {"level": "debug"})
         self.assertEqual(changed[0], "org.apache.kafka.connect.file")
         self.assertEqual({self.expect(200, "GET", f"/admin/loggers/{name}")["level"] for name in changed}, {"DEBUG"})
@@ -274,14 +363,24 @@ class StandaloneWorkerTests(WorkerTestCase):
         for name in "trusted", "stranger":
             make_certificate(directory, name)
         append(f"{directory}/users", ["ann=open:sesame"])
-        tls = {"keystore.type": "PEM", "keystore.location": f"{directory}/trusted.pem", "client.auth": "required",
-               "truststore.type": "PEM", "truststore.location": f"{directory}/trusted.crt"}
+        tls = {
+            "keystore.type": "PEM",
+            "keystore.location": f"{directory}/trusted.pem",
+            "client.auth": "required",
+            "truststore.type": "PEM",
+            "truststore.location": f"{directory}/trusted.crt",
+        }
         worker = StandaloneWorker(
-            self.cluster, directory, port, listeners=f"https://127.0.0.1:{port}",
-                                  rest_basic_auth_file=f"{directory}/users",
-            admin_listeners=f"http://127.0.0.1:{port + 1}", access_control_allow_origin="https://ui",
+            self.cluster,
+            directory,
+            port,
+            listeners=f"https://127.0.0.1:{port}",
+            rest_basic_auth_file=f"{directory}/users",
+            admin_listeners=f"http://127.0.0.1:{port + 1}",
+            access_control_allow_origin="https://ui",
             response_http_headers_config="add X-Frame-Options: DENY",
-                                  **{f"listeners.https.ssl.{k}": v for k, v in tls.items()})
+            **{f"listeners.https.ssl.{k}": v for k, v in tls.items()},
+        )
         worker.is_ready = lambda: " started " in worker.log() or self.assertIsNone(worker.process.poll(), worker.log())
         self.addCleanup(worker.kill)
         worker.start()
@@ -294,20 +393,25 @@ class StandaloneWorkerTests(WorkerTestCase):
             return fetch(base + path, context, Authorization=f"Basic {credentials}", Origin="https://ui")
 
         status, headers, _ = get("/connectors")
-        self.assertEqual((status, headers["X-Frame-Options"], headers["Access-Control-Allow-Origin"]),
-                         (200, "DENY", "https://ui"))
+        self.assertEqual(
+            (status, headers["X-Frame-Options"], headers["Access-Control-Allow-Origin"]), (200, "DENY", "https://ui")
+        )
         self.assertEqual([get("/", None)[0], get("/", "stranger")[0], get("/", password="open")[0]], [403, 403, 401])
-        self.assertEqual([get("/admin/loggers")[0], get("/admin/loggers", base=f"http://127.0.0.1:{port + 1}")[0]],
-                         [404, 200])
+        self.assertEqual(
+            [get("/admin/loggers")[0], get("/admin/loggers", base=f"http://127.0.0.1:{port + 1}")[0]], [404, 200]
+        )
 
     def test_connector_files_are_loaded_and_a_corrupt_offsets_file_stops_the_start(self):
         directory = self.path("files")
         os.mkdir(directory)
-        worker = StandaloneWorker(self.cluster, directory, self.cluster.port_base + 63,
-                                  file_connector_directories=self.directory)
+        worker = StandaloneWorker(
+            self.cluster, directory, self.cluster.port_base + 63, file_connector_directories=self.directory
+        )
         self.addCleanup(worker.kill)
-        append(f"{directory}/c.properties",
-               [f"{key}={value}" for key, value in self.source("loaded").items()] + ["name=loaded"])
+        append(
+            f"{directory}/c.properties",
+            [f"{key}={value}" for key, value in self.source("loaded").items()] + ["name=loaded"],
+        )
         # The worker's own file must come first, so it becomes part of the command.
         worker.command, worker.config = [*worker.command, worker.config], f"{directory}/c.properties"
         self.assertEqual(worker.start().request("GET", "/connectors")[1], ["loaded"])

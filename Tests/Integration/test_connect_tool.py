@@ -14,8 +14,11 @@ from databases import eventually
 from standalone_worker import WorkerTestCase
 from test_connect_standalone import STRINGS, lines_of
 
-PLAIN_JSON = {"key.converter": "StringConverter", "value.converter": "JsonConverter",
-              "value.converter.schemas.enable": "false"}
+PLAIN_JSON = {
+    "key.converter": "StringConverter",
+    "value.converter": "JsonConverter",
+    "value.converter.schemas.enable": "false",
+}
 
 
 class ConnectTool(WorkerTestCase):
@@ -87,9 +90,18 @@ class ConnectTool(WorkerTestCase):
         self.assertIn("Check --url", done.stderr)
 
     def test_a_misspelled_setting_causes_a_warning(self):
-        path = self.write("misspelled.json", {
-            "name": "misspelled", "connector.class": "FileStreamSink", "file": self.directory + "/misspelled",
-            "topics": "misspelled", "errors.tolerence": "all", "consumer.override.fetch.min.bytes": "1", **PLAIN_JSON})
+        path = self.write(
+            "misspelled.json",
+            {
+                "name": "misspelled",
+                "connector.class": "FileStreamSink",
+                "file": self.directory + "/misspelled",
+                "topics": "misspelled",
+                "errors.tolerence": "all",
+                "consumer.override.fetch.min.bytes": "1",
+                **PLAIN_JSON,
+            },
+        )
         warning = "The setting errors.tolerence is unknown. Did you mean errors.tolerance?"
         self.assertEqual(self.document("dry-run", path)["warnings"], [warning])
         done = run(*self.command("apply", path), timeout=180)
@@ -101,8 +113,21 @@ class ConnectTool(WorkerTestCase):
         consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "connect-lingering"})
         consumer.subscribe(["lingering"])
         eventually(lambda: (consumer.poll(0.1), consumer.assignment())[1], "an assignment")
-        self.connect("apply", self.write("lingering.json", {"name": "lingering", "initial_state": "STOPPED", "config": {
-            "connector.class": "FileStreamSink", "file": self.directory + "/lingering", "topics": "lingering"}}))
+        self.connect(
+            "apply",
+            self.write(
+                "lingering.json",
+                {
+                    "name": "lingering",
+                    "initial_state": "STOPPED",
+                    "config": {
+                        "connector.class": "FileStreamSink",
+                        "file": self.directory + "/lingering",
+                        "topics": "lingering",
+                    },
+                },
+            ),
+        )
         threading.Timer(2, consumer.close).start()
         self.assertIn("reset successfully", self.connect("offsets", "reset", "lingering"))
         self.connect("delete", "lingering")
@@ -114,39 +139,58 @@ class ConnectTool(WorkerTestCase):
 
     def test_a_dry_run_shows_the_record_after_each_transform_and_creates_nothing(self):
         settings = {
-            "name": "dry", "connector.class": "FileStreamSink", "file": self.directory + "/dry", "topics": "dry",
-            **PLAIN_JSON, "transforms": "mask,route,drop,cast", "predicates": "secret",
-            "transforms.mask.type": "MaskField$Value", "transforms.mask.fields": "card",
-            "transforms.route.type": "RegexRouter", "transforms.route.regex": "(.*)",
-            "transforms.route.replacement": "$1-clean", "transforms.drop.type": "Filter",
-            "transforms.drop.predicate": "secret", "predicates.secret.type": "HasHeaderKey",
-            "predicates.secret.name": "secret", "transforms.cast.type": "Cast$Value",
-            "transforms.cast.spec": "id:int32"}
+            "name": "dry",
+            "connector.class": "FileStreamSink",
+            "file": self.directory + "/dry",
+            "topics": "dry",
+            **PLAIN_JSON,
+            "transforms": "mask,route,drop,cast",
+            "predicates": "secret",
+            "transforms.mask.type": "MaskField$Value",
+            "transforms.mask.fields": "card",
+            "transforms.route.type": "RegexRouter",
+            "transforms.route.regex": "(.*)",
+            "transforms.route.replacement": "$1-clean",
+            "transforms.drop.type": "Filter",
+            "transforms.drop.predicate": "secret",
+            "predicates.secret.type": "HasHeaderKey",
+            "predicates.secret.name": "secret",
+            "transforms.cast.type": "Cast$Value",
+            "transforms.cast.spec": "id:int32",
+        }
         path = self.write("dry.json", settings)
         self.produce("dry", ['{"id": "1", "card": "1234"}', '{"id": "7", "card": "5678"}', None], key="k")
         steps = self.document("dry-run", path, "--topic", "dry")["steps"]
-        self.assertEqual([(step["name"], step["outcome"], step["record"]["topic"], step["record"]["value"])
-                          for step in steps],
-                         [("input", "read", "dry", {"id": "7", "card": "5678"}),
-                          ("mask", "applied", "dry", {"id": "7", "card": ""}),
-                          ("route", "applied", "dry-clean", {"id": "7", "card": ""}),
-                          ("drop", "skipped", "dry-clean", {"id": "7", "card": ""}),
-                          ("cast", "applied", "dry-clean", {"id": 7, "card": ""})])
+        self.assertEqual(
+            [(step["name"], step["outcome"], step["record"]["topic"], step["record"]["value"]) for step in steps],
+            [
+                ("input", "read", "dry", {"id": "7", "card": "5678"}),
+                ("mask", "applied", "dry", {"id": "7", "card": ""}),
+                ("route", "applied", "dry-clean", {"id": "7", "card": ""}),
+                ("drop", "skipped", "dry-clean", {"id": "7", "card": ""}),
+                ("cast", "applied", "dry-clean", {"id": 7, "card": ""}),
+            ],
+        )
 
         def sample(**record):
             return "dry-run", path, "--record", self.write("sample.json", record)
 
-        self.assertRegex(self.connect(*sample(value={"id": "1"}, headers=[{"key": "secret", "value": 1}])),
-                         r'(?s)is valid.*topic: "dry-clean".*drop \(Filter\): dropped\n$')
+        self.assertRegex(
+            self.connect(*sample(value={"id": "1"}, headers=[{"key": "secret", "value": 1}])),
+            r'(?s)is valid.*topic: "dry-clean".*drop \(Filter\): dropped\n$',
+        )
         self.assertIn("cast (Cast$Value): failed", self.failure(*sample(value={"id": "seven"})))
         schema = {"type": "struct", "fields": [{"field": "id", "type": "string"}]}
         steps = self.document(*sample(value={"schema": schema, "payload": {"id": "3"}}))["steps"]
         self.assertEqual(steps[-1]["record"]["valueSchema"]["fields"][0]["type"], "int32")
         schema["fields"] += [
             {"field": "tags", "type": "array", "items": {"type": "string"}, "optional": True},
-            {"field": "source", "type": "struct", "name": "shop.Source", "fields": [], "optional": True}]
-        self.assertIn("  valueSchema: {id: int32, tags: [string]?, source: Source?}\n",
-                      self.connect(*sample(value={"schema": schema, "payload": {"id": "3"}})))
+            {"field": "source", "type": "struct", "name": "shop.Source", "fields": [], "optional": True},
+        ]
+        self.assertIn(
+            "  valueSchema: {id: int32, tags: [string]?, source: Source?}\n",
+            self.connect(*sample(value={"schema": schema, "payload": {"id": "3"}})),
+        )
         self.produce("dry", ["{bad"])
         self.assertIn("input (JsonConverter): failed", self.failure("dry-run", path, "--topic", "dry"))
         self.write("dry.json", {**settings, "transforms.cast.spec": "id:huge"})
@@ -155,18 +199,25 @@ class ConnectTool(WorkerTestCase):
 
     def test_a_replay_restores_each_dead_letter_once_and_does_not_loop(self):
         output = self.directory + "/fixed"
-        settings = {"connector.class": "FileStreamSink", "file": output, "topics": "orders", **PLAIN_JSON,
-                    "errors.tolerance": "all", "errors.deadletterqueue.topic.name": "dead",
-                    "errors.deadletterqueue.topic.replication.factor": "1",
-                    "errors.deadletterqueue.context.headers.enable": "true"}
+        settings = {
+            "connector.class": "FileStreamSink",
+            "file": output,
+            "topics": "orders",
+            **PLAIN_JSON,
+            "errors.tolerance": "all",
+            "errors.deadletterqueue.topic.name": "dead",
+            "errors.deadletterqueue.topic.replication.factor": "1",
+            "errors.deadletterqueue.context.headers.enable": "true",
+        }
         self.produce("orders", ["1", "{bad", "3"], key="k", headers={"own": "x"})
         self.create("fixed", settings)
         eventually(lambda: self.values("dead"), "a dead letter")
         self.produce("dead", ["foreign"], headers={"__connect.errors.connector.name": "other"})
         self.assertEqual(self.document("replay", "fixed"), {"replayed": 1, "skipped": 1, "isComplete": True})
         original, replayed = (self.reader.read("orders")[index] for index in (1, -1))
-        self.assertEqual(*((record.key(), record.value(), record.headers(), record.timestamp())
-                           for record in (original, replayed)))
+        self.assertEqual(
+            *((record.key(), record.value(), record.headers(), record.timestamp()) for record in (original, replayed))
+        )
         eventually(lambda: self.worker.offset("fixed").get("kafka_offset", 0) >= 4, "the second failure")
 
         self.worker.create("fixed", {**settings, **STRINGS})

@@ -25,8 +25,12 @@ from databases import eventually
 from standalone_worker import StandaloneWorker
 
 SMALL_INTERNAL_TOPICS = {
-    "offsets.topic.num.partitions": 2, "transaction.state.log.num.partitions": 1, "group.initial.rebalance.delay.ms": 0,
-    "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1}
+    "offsets.topic.num.partitions": 2,
+    "transaction.state.log.num.partitions": 1,
+    "group.initial.rebalance.delay.ms": 0,
+    "transaction.state.log.replication.factor": 1,
+    "transaction.state.log.min.isr": 1,
+}
 
 
 def values(page):
@@ -49,8 +53,14 @@ class SingleNodeCase(unittest.TestCase):
         self.console.create_topic(topic, partitions, configs={"retention.ms": "-1"})
         producer = self.producer(**settings)
         for i in range(count):
-            producer.produce(topic, value(i), f"key-{i}", i % partitions, timestamp=first_time + i,
-                             headers={"parity": "odd" if i % 2 else "even"})
+            producer.produce(
+                topic,
+                value(i),
+                f"key-{i}",
+                i % partitions,
+                timestamp=first_time + i,
+                headers={"parity": "odd" if i % 2 else "even"},
+            )
         self.assertEqual(producer.flush(90), 0)
 
     def commit(self, group, topic, offsets):
@@ -61,8 +71,11 @@ class SingleNodeCase(unittest.TestCase):
 
 class LagLookUps(SingleNodeCase):
     def fetches(self):
-        return sum(float(line.split()[-1]) for line in self.cluster.nodes[1].metrics().splitlines()
-                   if line.startswith("kafka_network_requestmetrics_requests_total{") and '"Fetch"' in line)
+        return sum(
+            float(line.split()[-1])
+            for line in self.cluster.nodes[1].metrics().splitlines()
+            if line.startswith("kafka_network_requestmetrics_requests_total{") and '"Fetch"' in line
+        )
 
     def test_look_ups_are_rate_limited_and_every_group_gets_a_turn(self):
         groups, partitions = 120, 8
@@ -71,7 +84,8 @@ class LagLookUps(SingleNodeCase):
         for number in range(groups):
             offsets = [TopicPartition("behind", partition, number) for partition in range(partitions)]
             for future in admin.alter_consumer_group_offsets(
-                    [ConsumerGroupTopicPartitions(f"group-{number}", offsets)]).values():
+                [ConsumerGroupTopicPartitions(f"group-{number}", offsets)]
+            ).values():
                 future.result(60)
         before, began = self.fetches(), time.monotonic()
         self.console.wait("groups", lambda found: sum(bool(group["lagSeconds"]) for group in found["groups"]) == groups)
@@ -93,11 +107,15 @@ class Records(SingleNodeCase):
         self.assertEqual([value for page in pages for value in values(page)], [str(i) for i in range(100)])
         self.assertEqual(pages[0]["remaining"], 93)
         for query, expected in [
-                ({"limit": 3}, [97, 98, 99]), ({"from": "time", "time": 1_700_000_000_098}, [98, 99]),
-                ({"from": "offset", "offset": 32, "partition": 0}, [96, 99]), ({"from": "end"}, []),
-                ({"from": "offset", "offset": 2**63 - 1}, []), ({"from": "time", "time": 2**62}, []),
-                ({"from": "earliest", "key": "key-9", "header": "parity=even"}, [90, 92, 94, 96, 98]),
-                ({"value": "7", "limit": 2}, [87, 97])]:
+            ({"limit": 3}, [97, 98, 99]),
+            ({"from": "time", "time": 1_700_000_000_098}, [98, 99]),
+            ({"from": "offset", "offset": 32, "partition": 0}, [96, 99]),
+            ({"from": "end"}, []),
+            ({"from": "offset", "offset": 2**63 - 1}, []),
+            ({"from": "time", "time": 2**62}, []),
+            ({"from": "earliest", "key": "key-9", "header": "parity=even"}, [90, 92, 94, 96, 98]),
+            ({"value": "7", "limit": 2}, [87, 97]),
+        ]:
             self.assertEqual(values(self.console.get("records", topic="paged", **query)), [*map(str, expected)], query)
 
     def test_a_search_scans_a_bounded_amount_per_request_and_continues_from_its_cursor(self):
@@ -112,8 +130,14 @@ class Records(SingleNodeCase):
     def test_following_returns_produced_records_as_text_json_or_base64(self):
         self.console.create_topic("live")
         cursor = self.console.get("records", topic="live", **{"from": "end"})["cursor"]
-        self.console.post("records/produce", topic="live", key="ff00", keyEncoding="hex",
-                          value='{"id":12345678901234567890}', headers=[{"name": "<b>", "value": None}])
+        self.console.post(
+            "records/produce",
+            topic="live",
+            key="ff00",
+            keyEncoding="hex",
+            value='{"id":12345678901234567890}',
+            headers=[{"name": "<b>", "value": None}],
+        )
         [record] = self.console.get("records", topic="live", cursor=cursor, follow="true")["records"]
         self.assertEqual((record["key"]["text"], base64.b64decode(record["key"]["base64"])), (None, b"\xff\x00"))
         self.assertEqual(record["value"]["json"], '{\n  "id": 12345678901234567890\n}')
@@ -142,7 +166,7 @@ class Records(SingleNodeCase):
         self.assertIn("10001 headers", page["warnings"][0])
 
     def test_exports_contain_whole_records_and_no_spreadsheet_formula(self):
-        texts = ['=1+1', 'a,"b"\r\nc', "x" * 70_000, ' @a;"=b\n+c-d']
+        texts = ["=1+1", 'a,"b"\r\nc', "x" * 70_000, ' @a;"=b\n+c-d']
         self.fill("exported", 4, value=texts.__getitem__)
         target = "/api/records/export?topic=exported&from=earliest&format="
         lines = self.console.send("GET", target + "jsonl")[1].splitlines()
@@ -162,8 +186,9 @@ class Records(SingleNodeCase):
         self.assertEqual((listed["state"], listed["partitions"]), ("Ongoing", [{"topic": "ledger", "partition": 0}]))
         self.console.post("transactions/abort", id="stuck", confirm="stuck")
         self.console.post("records/produce", topic="ledger", value="after")
-        self.console.wait("records", lambda page: values(page) == ["0", "after"], topic="ledger",
-                          isolation="read_committed")
+        self.console.wait(
+            "records", lambda page: values(page) == ["0", "after"], topic="ledger", isolation="read_committed"
+        )
         self.assertEqual(values(self.console.get("records", topic="ledger")), ["0", "aborted", "after"])
 
 
@@ -173,33 +198,46 @@ class Resources(SingleNodeCase):
         console.create_topic("orders", 2, configs={"retention.ms": "60000"})
         self.assertEqual(code(console.try_post("topics/create", name="orders")), "conflict")
         self.assertEqual(code(console.try_post("topics/create", name="a b")), "invalid_request")
-        console.post("topics/configure", name="orders", confirm="orders",
-                     configs={"retention.ms": None, "cleanup.policy": "compact"})
+        console.post(
+            "topics/configure",
+            name="orders",
+            confirm="orders",
+            configs={"retention.ms": None, "cleanup.policy": "compact"},
+        )
         console.post("topics/add-partitions", name="orders", count=3, confirm="orders")
         topic = console.wait("topic", lambda topic: len(topic["partitions"]) == 3, name="orders")
-        self.assertEqual({c["name"]: c["value"] for c in topic["configs"] if not c["isDefault"]},
-                         {"cleanup.policy": "compact"})
+        self.assertEqual(
+            {c["name"]: c["value"] for c in topic["configs"] if not c["isDefault"]}, {"cleanup.policy": "compact"}
+        )
         console.post("topics/delete", name="orders", confirm="orders")
         eventually(lambda: code(console.try_get("topic", name="orders")) == "not_found", "the deletion")
-        self.assertEqual([event["summary"] for event in console.get("timeline", topic="orders")["events"]],
-                         ["Topic orders was deleted", "Topic orders was created"])
+        self.assertEqual(
+            [event["summary"] for event in console.get("timeline", topic="orders")["events"]],
+            ["Topic orders was deleted", "Topic orders was created"],
+        )
 
     def test_lag_size_and_throughput_are_sampled_and_a_reset_commits_its_preview(self):
         console, group = self.console, "../a group?"
         self.fill("lagging", 20, partitions=2, first_time=int(time.time() * 1000) - 3_600_000)
         self.commit(group, "lagging", [4, 10])
-        for found in (console.wait("group", lambda found: found["history"]["lag"][-1:] == [6], id=group),
-                      next(listed for listed in console.get("groups")["groups"] if listed["id"] == group)):
+        for found in (
+            console.wait("group", lambda found: found["history"]["lag"][-1:] == [6], id=group),
+            next(listed for listed in console.get("groups")["groups"] if listed["id"] == group),
+        ):
             self.assertEqual(found["lag"], 6)
             self.assertAlmostEqual(found["lagSeconds"], 3_600, delta=300)
         console.post("records/produce", topic="lagging", partition=1, value="x" * 1000)
         topic = console.wait("topic", lambda topic: topic["size"] > 1000, name="lagging")
         self.assertGreater(max(topic["history"]["recordsPerSecond"]), 0)
         self.assertEqual((topic["records"], [reader["id"] for reader in topic["groups"]]), (21, [group]))
-        for request, targets in [({"to": "earliest"}, [0, 0]), ({"to": "latest"}, [10, 11]),
-                                 ({"to": "time", "value": 2**62}, [10, 11]), ({"to": "offset", "value": 99}, [10, 11]),
-                                 ({"to": "shift", "value": str(2**63 - 1)}, [10, 11]),
-                                 ({"to": "shift", "value": -5}, [0, 5])]:
+        for request, targets in [
+            ({"to": "earliest"}, [0, 0]),
+            ({"to": "latest"}, [10, 11]),
+            ({"to": "time", "value": 2**62}, [10, 11]),
+            ({"to": "offset", "value": 99}, [10, 11]),
+            ({"to": "shift", "value": str(2**63 - 1)}, [10, 11]),
+            ({"to": "shift", "value": -5}, [0, 5]),
+        ]:
             preview = console.post("groups/preview-reset", id=group, **request)["offsets"]
             self.assertEqual([(row["current"], row["target"]) for row in preview], [*zip([4, 10], targets)], request)
         console.post("groups/reset", id=group, offsets=preview, confirm=group)
@@ -210,17 +248,26 @@ class Resources(SingleNodeCase):
     def test_an_active_group_shows_members_and_rebalances_and_rejects_a_reset(self):
         self.fill("read", 2, partitions=2)
         for protocol in "classic", "consumer":
-            consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": protocol,
-                                 "group.protocol": protocol, "client.id": "reader"})
+            consumer = Consumer(
+                {
+                    "bootstrap.servers": self.cluster.bootstrap,
+                    "group.id": protocol,
+                    "group.protocol": protocol,
+                    "client.id": "reader",
+                }
+            )
             self.addCleanup(consumer.close)
             consumer.subscribe(["read"])
             eventually(lambda: consumer.poll(0.1) or consumer.assignment(), "the assignment")
             group = self.console.wait("group", lambda group: group["rebalances"], id=protocol)
-            self.assertEqual([(member["clientId"], member["partitions"]) for member in group["members"]],
-                             [("reader", [{"topic": "read", "partitions": [0, 1]}])])
+            self.assertEqual(
+                [(member["clientId"], member["partitions"]) for member in group["members"]],
+                [("reader", [{"topic": "read", "partitions": [0, 1]}])],
+            )
             offsets = [{"topic": "read", "partition": 0, "target": 0}]
-            self.assertEqual(code(self.console.try_post("groups/reset", id=protocol, offsets=offsets, confirm=protocol)),
-                             "conflict")
+            self.assertEqual(
+                code(self.console.try_post("groups/reset", id=protocol, offsets=offsets, confirm=protocol)), "conflict"
+            )
         [event, *_] = self.console.wait("timeline", lambda found: found["events"], group="classic")["events"]
         self.assertEqual(event["kind"], "rebalance")
         self.assertIn("join", event["cause"])
@@ -240,8 +287,10 @@ class Resources(SingleNodeCase):
 
         # JoinGroup and SyncGroup, version 0. The only member is the leader.
         one = struct.pack(">i", 1)
-        joined = request(11, struct.pack(">ih", 10_000, 0) + sized(b"consumer") + one + sized(b"r") + sized(bytes(10), ">i"))
-        member = joined[9:11 + int.from_bytes(joined[9:11])]
+        joined = request(
+            11, struct.pack(">ih", 10_000, 0) + sized(b"consumer") + one + sized(b"r") + sized(bytes(10), ">i")
+        )
+        member = joined[9 : 11 + int.from_bytes(joined[9:11])]
         numbers = struct.pack(">4i", 3, -1, 0, 1)
         assignment = struct.pack(">hi", 0, 2) + sized(b"forged") + numbers + sized(b"x" * 250) + numbers + bytes(4)
         self.assertEqual(request(14, joined[2:6] + member + one + member + sized(assignment, ">i"))[:2], bytes(2))
@@ -274,10 +323,35 @@ class Resources(SingleNodeCase):
     def test_no_parameter_value_causes_a_crash(self):
         self.fill("fuzzed", 3)
         self.commit("fuzzed", "fuzzed", [1])
-        names = ("name id topic partition partitions count replicationFactor offset time from to value cursor limit key "
-                 "header headers configs offsets replicas entity limits kind group version subject action").split()
-        hostile = [None, "", "fuzzed", "fuzzed", "fuzzed", -1, 0, 2**31, 2**63 - 1, -2**63, 1e308, [], [-1], [{}], {"": []},
-                   "x" * 40_000, "\0", "shift", "time", "offset", "zzzzzzzzzzzz._.", "é́", True]
+        names = (
+            "name id topic partition partitions count replicationFactor offset time from to value cursor limit key "
+            "header headers configs offsets replicas entity limits kind group version subject action"
+        ).split()
+        hostile = [
+            None,
+            "",
+            "fuzzed",
+            "fuzzed",
+            "fuzzed",
+            -1,
+            0,
+            2**31,
+            2**63 - 1,
+            -(2**63),
+            1e308,
+            [],
+            [-1],
+            [{}],
+            {"": []},
+            "x" * 40_000,
+            "\0",
+            "shift",
+            "time",
+            "offset",
+            "zzzzzzzzzzzz._.",
+            "é́",
+            True,
+        ]
         reads = "records records/export topic group broker timeline explain cluster".split()
         writes = "groups/preview-reset groups/reset records/produce quotas/set reassignments/start acls/create".split()
         generator = random.Random(36)
@@ -293,29 +367,36 @@ class Resources(SingleNodeCase):
 
 
 class Services(SingleNodeCase):
-    settings = {"console.connect.urls": f"http://127.0.0.1:{PORT_BASE + 60},http://127.0.0.1:1",
-                "schema.registry.listeners": f"http://127.0.0.1:{PORT_BASE + 61}",
-                "schema.registry.kafkastore.topic.replication.factor": 1}
+    settings = {
+        "console.connect.urls": f"http://127.0.0.1:{PORT_BASE + 60},http://127.0.0.1:1",
+        "schema.registry.listeners": f"http://127.0.0.1:{PORT_BASE + 61}",
+        "schema.registry.kafkastore.topic.replication.factor": 1,
+    }
 
     def register(self, subject, kind, text):
         request = urllib.request.Request(
-            f"http://127.0.0.1:{PORT_BASE + 61}/subjects/{subject}/versions", headers={"Content-Type": "application/json"},
-            data=json.dumps({"schemaType": kind, "schema": text}).encode())
+            f"http://127.0.0.1:{PORT_BASE + 61}/subjects/{subject}/versions",
+            headers={"Content-Type": "application/json"},
+            data=json.dumps({"schemaType": kind, "schema": text}).encode(),
+        )
         with urllib.request.urlopen(request, timeout=90) as response:
             return json.load(response)["id"]
 
     def test_records_of_every_schema_type_are_encoded_decoded_and_searched_as_json(self):
         for kind, text, payload in [
-                ("AVRO", '{"type":"record","name":"R","fields":[{"name":"n","type":"int"}]}', b"\x54"),
-                ("PROTOBUF", 'syntax = "proto3"; message R { int32 n = 1; }', b"\x00\x08\x2a"),
-                ("JSON", '{"type":"object","properties":{"n":{"type":"integer"}}}', b'{"n":42}')]:
+            ("AVRO", '{"type":"record","name":"R","fields":[{"name":"n","type":"int"}]}', b"\x54"),
+            ("PROTOBUF", 'syntax = "proto3"; message R { int32 n = 1; }', b"\x00\x08\x2a"),
+            ("JSON", '{"type":"object","properties":{"n":{"type":"integer"}}}', b'{"n":42}'),
+        ]:
             self.console.create_topic(kind)
             schema = self.register(f"{kind}-value", kind, text)
             framed = b"\0" + schema.to_bytes(4, "big") + payload
             self.console.post("records/produce", topic=kind, value='{"n": 42}', valueEncoding="schema")
             for value in framed, b"\0\x7f\0\0\0", framed[:5] + b"\xff":
                 self.console.post("records/produce", topic=kind, value=value.hex(), valueEncoding="hex")
-            encoded, foreign, unknown, corrupt = (r["value"] for r in self.console.get("records", topic=kind)["records"])
+            encoded, foreign, unknown, corrupt = (
+                r["value"] for r in self.console.get("records", topic=kind)["records"]
+            )
             self.assertEqual(encoded, foreign)
             self.assertEqual((json.loads(foreign["json"]), foreign["schema"]["id"]), ({"n": 42}, schema))
             self.assertTrue(unknown["schemaError"] and corrupt["schemaError"])
@@ -337,20 +418,30 @@ class Services(SingleNodeCase):
         directory = self.enterContext(tempfile.TemporaryDirectory())
         worker = StandaloneWorker(self.cluster, directory, PORT_BASE + 60, file_connector_directories=directory)
         self.addCleanup(worker.kill)
-        worker.start().create("sink", {
-            "connector.class": "FileStreamSink", "topics": "t", "file": os.path.join(directory, "out"),
-            "connection.password": "hunter2", "other.url": "https://ann:hunter2@example/"})
+        worker.start().create(
+            "sink",
+            {
+                "connector.class": "FileStreamSink",
+                "topics": "t",
+                "file": os.path.join(directory, "out"),
+                "connection.password": "hunter2",
+                "other.url": "https://ann:hunter2@example/",
+            },
+        )
         selected = {"cluster": worker.url, "name": "sink"}
         shown = self.console.wait("connector", lambda found: found["tasks"], **selected)
         self.assertNotIn("hunter2", json.dumps(shown))
         self.assertEqual(shown["config"]["topics"], "t")
         self.console.post("connectors/action", **selected, action="pause")
-        listed = self.console.wait("connectors", lambda found: found["clusters"][0]["connectors"][0]["state"] == "PAUSED")
+        listed = self.console.wait(
+            "connectors", lambda found: found["clusters"][0]["connectors"][0]["state"] == "PAUSED"
+        )
         self.assertIn("did not respond", listed["clusters"][1]["error"])
         elsewhere = f"http://127.0.0.1:{self.cluster.http_port(1)}"
         self.assertEqual(code(self.console.try_get("connector", cluster=elsewhere, name="sink")), "not_found")
-        self.assertEqual(code(self.console.try_post("connectors/action", **selected, action="delete")),
-                         "confirmation_required")
+        self.assertEqual(
+            code(self.console.try_post("connectors/action", **selected, action="delete")), "confirmation_required"
+        )
         self.console.post("connectors/action", **selected, action="delete", confirm="sink")
         self.assertEqual(worker.request("GET", "/connectors")[1], [])
 
@@ -359,9 +450,13 @@ class Services(SingleNodeCase):
         message = f"No driver for {config['url']} and hunter3"
         task = {"id": 0, "state": "FAILED", "trace": message, "retrying": message, "warnings": [message]}
         status = {"connector": {"state": "FAILED", "trace": message}, "tasks": [task]}
-        responses = {"/connectors": {"c": {"status": status, "info": {"config": config}}},
-                     "/connectors/c/status": status, "/connectors/c/config": config, "/connectors/c/topics": {},
-                     "/connector-plugins/Jdbc/config": [{"name": "pin", "type": "PASSWORD"}]}
+        responses = {
+            "/connectors": {"c": {"status": status, "info": {"config": config}}},
+            "/connectors/c/status": status,
+            "/connectors/c/config": config,
+            "/connectors/c/topics": {},
+            "/connector-plugins/Jdbc/config": [{"name": "pin", "type": "PASSWORD"}],
+        }
 
         class Worker(http.server.BaseHTTPRequestHandler):
             """A worker with a third-party plug-in, whose error messages quote its configuration."""
@@ -377,16 +472,23 @@ class Services(SingleNodeCase):
         [listed] = self.console.get("connectors")["clusters"][0]["connectors"]
         for shown in listed, self.console.get("connector", name="c"):
             [task] = shown["tasks"]
-            self.assertEqual([shown["trace"], task["trace"], task["retrying"], *task["warnings"]],
-                             ["No driver for [hidden] and [hidden]"] * 4)
+            self.assertEqual(
+                [shown["trace"], task["trace"], task["retrying"], *task["warnings"]],
+                ["No driver for [hidden] and [hidden]"] * 4,
+            )
 
     def test_a_connector_is_created_and_changed_without_secrets_in_responses_or_the_audit_log(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())
         worker = StandaloneWorker(self.cluster, directory, PORT_BASE + 60, file_connector_directories=directory)
         self.addCleanup(worker.kill)
         worker.start()
-        config = {"connector.class": "FileStreamSink", "topics": "t", "file": os.path.join(directory, "out"),
-                  "connection.password": "hunter2", "other.url": "https://ann:hunter2@example/"}
+        config = {
+            "connector.class": "FileStreamSink",
+            "topics": "t",
+            "file": os.path.join(directory, "out"),
+            "connection.password": "hunter2",
+            "other.url": "https://ann:hunter2@example/",
+        }
 
         def rejected(action, name, settings):
             result = self.console.post("connectors/validate", action=action, name=name, config=settings)
@@ -398,11 +500,16 @@ class Services(SingleNodeCase):
 
         self.assertEqual(rejected("create", "c", config), [])
         self.assertEqual(rejected("create", "c", {}), ["connector.class"])
-        self.assertEqual([save(action, "c", config) for action in ("configure", "create", "create")],
-                         ["not_found", "ok", "conflict"])
+        self.assertEqual(
+            [save(action, "c", config) for action in ("configure", "create", "create")], ["not_found", "ok", "conflict"]
+        )
         self.assertEqual(rejected("create", "c", config), ["name"])
-        for name, value in ("tasks.max", "0"), ("name", "d"), ("connector.class", "FileStreamSource"), (
-                "copy.password", "[hidden]"):
+        for name, value in (
+            ("tasks.max", "0"),
+            ("name", "d"),
+            ("connector.class", "FileStreamSource"),
+            ("copy.password", "[hidden]"),
+        ):
             self.assertEqual(rejected("configure", "c", {name: value}), [name])
             self.assertEqual(save("configure", "c", {name: value}), "invalid_request")
         # A client may send the whole configuration back, with its masks.
@@ -431,8 +538,10 @@ class Failover(unittest.TestCase):
         self.assertEqual({(row["broker"], row["lag"]) for row in console.get("catch-up")["replicas"]}, {(victim, None)})
         self.assertIn(f"roker {victim}", json.dumps(console.get("explain", kind="partition", name="t-0")["findings"]))
         fenced = f"Broker {victim} was fenced, because its heartbeats stopped."
-        expected = {(f"2 partitions elected a new leader in place of broker {victim}", fenced),
-                    (f"4 partitions removed broker {victim} from the ISR", fenced)}
+        expected = {
+            (f"2 partitions elected a new leader in place of broker {victim}", fenced),
+            (f"4 partitions removed broker {victim} from the ISR", fenced),
+        }
 
         def explained(timeline):
             return {(event["summary"], event["cause"]) for event in timeline["events"]}
@@ -449,8 +558,12 @@ class Failover(unittest.TestCase):
         self.assertGreater(console.post("cluster/elect-preferred", confirm="elect")["elected"], 0)
         console.wait("timeline", lambda found: "Preferred leader election" in str(explained(found)))
         cluster.nodes[victim].terminate(90)
-        causes = {event["cause"] for event in console.wait(
-            "timeline", lambda found: f"Broker {victim} stopped" in str(explained(found)))["events"]}
+        causes = {
+            event["cause"]
+            for event in console.wait("timeline", lambda found: f"Broker {victim} stopped" in str(explained(found)))[
+                "events"
+            ]
+        }
         self.assertLessEqual({"The follower caught up with the leader.", f"Broker {victim} is shutting down."}, causes)
 
     def test_the_cluster_page_keeps_working_while_a_broker_is_frozen_and_without_a_quorum(self):
@@ -473,8 +586,11 @@ class Deployments(unittest.TestCase):
         cluster = self.enterContext(Cluster(2))
         controller, broker = cluster.nodes[1], cluster.nodes[2]
         for node, role, listener in (controller, "controller", 1), (broker, "broker", 0):
-            node.write_config(process_roles=role, listeners=node.properties["listeners"].split(",")[listener],
-                              controller_quorum_voters=f"1@127.0.0.1:{cluster.controller_port(1)}")
+            node.write_config(
+                process_roles=role,
+                listeners=node.properties["listeners"].split(",")[listener],
+                controller_quorum_voters=f"1@127.0.0.1:{cluster.controller_port(1)}",
+            )
         cluster.format()
         controller.start()
         controller.wait_ready(120)

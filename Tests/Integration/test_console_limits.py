@@ -32,13 +32,23 @@ def zigzag(number):
 class Limits(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(1, **{
-            "schema.registry.listeners": REGISTRY, "schema.registry.kafkastore.topic.replication.factor": 1,
-            "schema.registry.authentication.method": "NONE",
-            "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
-            "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1,
-            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "super.users": "User:ANONYMOUS", "console.connect.urls": "http://127.0.0.1:1"})).start(120)
+        cls.cluster = cls.enterClassContext(
+            Cluster(
+                1,
+                **{
+                    "schema.registry.listeners": REGISTRY,
+                    "schema.registry.kafkastore.topic.replication.factor": 1,
+                    "schema.registry.authentication.method": "NONE",
+                    "offsets.topic.num.partitions": 1,
+                    "transaction.state.log.num.partitions": 1,
+                    "transaction.state.log.replication.factor": 1,
+                    "transaction.state.log.min.isr": 1,
+                    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                    "super.users": "User:ANONYMOUS",
+                    "console.connect.urls": "http://127.0.0.1:1",
+                },
+            )
+        ).start(120)
         cls.port = cls.cluster.http_port(1)
         cls.console = ConsoleClient(cls.port)
 
@@ -48,8 +58,15 @@ class Limits(unittest.TestCase):
 
     def fill(self, topic, values, partitions=1):
         self.console.create_topic(topic, partitions)
-        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "compression.type": "zstd", "linger.ms": 200,
-                             "message.max.bytes": 64 * MIB, "queue.buffering.max.messages": 0})
+        producer = Producer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "compression.type": "zstd",
+                "linger.ms": 200,
+                "message.max.bytes": 64 * MIB,
+                "queue.buffering.max.messages": 0,
+            }
+        )
         for number, value in enumerate(values):
             producer.produce(topic, value, partition=number % partitions)
         self.assertEqual(producer.flush(120), 0)
@@ -57,8 +74,10 @@ class Limits(unittest.TestCase):
     def register(self, subject, kind, text):
         """Registers a schema, and returns the prefix of the records that use it."""
         request = urllib.request.Request(
-            f"{REGISTRY}/subjects/{subject}/versions", headers={"Content-Type": "application/json"},
-            data=json.dumps({"schemaType": kind, "schema": text}).encode())
+            f"{REGISTRY}/subjects/{subject}/versions",
+            headers={"Content-Type": "application/json"},
+            data=json.dumps({"schemaType": kind, "schema": text}).encode(),
+        )
         with urllib.request.urlopen(request, timeout=90) as response:
             return b"\0" + json.load(response)["id"].to_bytes(4, "big")
 
@@ -105,16 +124,25 @@ class Limits(unittest.TestCase):
         with self.bounded_memory():
             page = self.console.get("records", topic="names", limit=500)
             self.assertEqual((len(page["records"]), len(page["warnings"])), (303, 1))
-            self.assertLess(self.console.get("records", topic="names", value="nnn", **{"from": "earliest"})["scanned"], 10)
+            self.assertLess(
+                self.console.get("records", topic="names", value="nnn", **{"from": "earliest"})["scanned"], 10
+            )
             self.assertFalse(self.export("names")[1])
-            self.assertIn("too large", self.console.get("records", topic="names", limit=1)["records"][0]["value"]["schemaError"])
+            self.assertIn(
+                "too large", self.console.get("records", topic="names", limit=1)["records"][0]["value"]["schemaError"]
+            )
 
     def test_one_record_that_decodes_to_millions_of_values(self):
         fields = "".join(f"int32 f{number} = {number};" for number in range(1, 100))
         for topic, kind, schema, payload in [
-                ("nested", "JSON", "{}", b"[" + b"0," * 10 * MIB + b"0]"),
-                ("defaults", "PROTOBUF", f'syntax = "proto3"; message R {{ repeated E e = 1; }} message E {{ {fields} }}',
-                 b"\0" + b"\x0a\0" * 120_000)]:
+            ("nested", "JSON", "{}", b"[" + b"0," * 10 * MIB + b"0]"),
+            (
+                "defaults",
+                "PROTOBUF",
+                f'syntax = "proto3"; message R {{ repeated E e = 1; }} message E {{ {fields} }}',
+                b"\0" + b"\x0a\0" * 120_000,
+            ),
+        ]:
             self.fill(topic, [self.register(f"{topic}-value", kind, schema) + payload])
             with self.subTest(kind), self.bounded_memory():
                 self.assertTrue(self.console.get("records", topic=topic)["records"][0]["value"]["schemaError"])
@@ -141,10 +169,13 @@ class Limits(unittest.TestCase):
                 self.console.get("session")
 
     def test_text_that_takes_quadratic_time_to_compare_is_rejected(self):
-        for line, header in [("/", f"Host: {MARKS}"), ("/", f"Host: localhost\r\n{MARKS}: 1"),
-                             ("/api/session", f"Host: localhost\r\nCookie: {MARKS}"),
-                             (f"/api/{urllib.parse.quote(MARKS)}", "Host: localhost"),
-                             (f"/api/schema?subject={urllib.parse.quote(MARKS)}", "Host: localhost")]:
+        for line, header in [
+            ("/", f"Host: {MARKS}"),
+            ("/", f"Host: localhost\r\n{MARKS}: 1"),
+            ("/api/session", f"Host: localhost\r\nCookie: {MARKS}"),
+            (f"/api/{urllib.parse.quote(MARKS)}", "Host: localhost"),
+            (f"/api/schema?subject={urllib.parse.quote(MARKS)}", "Host: localhost"),
+        ]:
             with self.subTest(line[:20], header=header[:20]):
                 response = self.connect(f"GET {line} HTTP/1.1\r\n{header}\r\n\r\n".encode()).recv(12)
                 self.assertEqual(response, b"HTTP/1.1 400")
@@ -159,23 +190,71 @@ class Limits(unittest.TestCase):
         writes = re.findall(r'(?:post\(\s*|"POST", )"(?:/api/)?([a-z/-]+)"', source)
         names = sorted(set(re.findall(r'(?:parameters|header|entry)\.\w+\(\s*"(\w+)"', source)))
         self.assertTrue(len(reads) > 15 and len(writes) > 15 and len(names) > 30)
-        scalars = [None, "", "fuzzed", "fuzzed-0", "-", "..", -1, 0, 1, 2**15, 2**31 - 1, 2**31, 2**63 - 1, -2**63, 1 - 2**63,
-                   1e308, -0.0, "NaN", "x" * 32_767, "x" * 32_768, "\0", "\ud800", "e\u0301\u202e", "\U0001F1E9" * 500,
-                   "zzzzzzzzzzzz._.", True, *"shift time offset hex base64 schema csv group partition CLUSTER".split()]
+        scalars = [
+            None,
+            "",
+            "fuzzed",
+            "fuzzed-0",
+            "-",
+            "..",
+            -1,
+            0,
+            1,
+            2**15,
+            2**31 - 1,
+            2**31,
+            2**63 - 1,
+            -(2**63),
+            1 - 2**63,
+            1e308,
+            -0.0,
+            "NaN",
+            "x" * 32_767,
+            "x" * 32_768,
+            "\0",
+            "\ud800",
+            "e\u0301\u202e",
+            "\U0001f1e9" * 500,
+            "zzzzzzzzzzzz._.",
+            True,
+            *"shift time offset hex base64 schema csv group partition CLUSTER".split(),
+        ]
         generator = random.Random(36)
 
         def hostile():
             value = generator.choice(scalars)
-            key = generator.choice(["", "user", "ip", "retention.ms", "segment.bytes", "request_percentage", "x" * 40_000])
+            key = generator.choice(
+                ["", "user", "ip", "retention.ms", "segment.bytes", "request_percentage", "x" * 40_000]
+            )
             entry = {"topic": "fuzzed", "partition": 0, "target": 1, "name": "n"}
-            return generator.choice([value] * 4 + [[value], {key: value}, [entry | {generator.choice(list(entry)): value}]])
+            return generator.choice(
+                [value] * 4 + [[value], {key: value}, [entry | {generator.choice(list(entry)): value}]]
+            )
 
-        valid = {"id": "fuzzed", "topic": "fuzzed", "name": "fuzzed", "to": "shift", "value": "1", "partition": 0,
-                 "kind": "topic", "subject": "fuzzed-value", "principal": "User:x", "resourceType": "TOPIC", "count": 2,
-                 "resourceName": "t", "operation": "READ", "permission": "ALLOW", "mechanism": "SCRAM-SHA-256",
-                 "password": "p", "entity": {"user": "x"}, "limits": {"producer_byte_rate": 1}, "replicas": [1],
-                 "offsets": [{"topic": "fuzzed", "partition": 0, "target": 0}], "cluster": "http://127.0.0.1:1",
-                 "action": "pause"}
+        valid = {
+            "id": "fuzzed",
+            "topic": "fuzzed",
+            "name": "fuzzed",
+            "to": "shift",
+            "value": "1",
+            "partition": 0,
+            "kind": "topic",
+            "subject": "fuzzed-value",
+            "principal": "User:x",
+            "resourceType": "TOPIC",
+            "count": 2,
+            "resourceName": "t",
+            "operation": "READ",
+            "permission": "ALLOW",
+            "mechanism": "SCRAM-SHA-256",
+            "password": "p",
+            "entity": {"user": "x"},
+            "limits": {"producer_byte_rate": 1},
+            "replicas": [1],
+            "offsets": [{"topic": "fuzzed", "partition": 0, "target": 0}],
+            "cluster": "http://127.0.0.1:1",
+            "action": "pause",
+        }
         self.register("fuzzed-value", "AVRO", '"int"')
         self.console.create_topic("traffic")
         failures = []
@@ -193,7 +272,9 @@ class Limits(unittest.TestCase):
                     if status == 428:
                         text = json.dumps(body | {"confirm": json.loads(response)["error"]["expected"]})
                         cut = generator.randrange(len(text))
-                        self.console.send("POST", f"/api/{route}", text[:cut] + generator.choice('"{[\\,e-') + text[cut + 1:])
+                        self.console.send(
+                            "POST", f"/api/{route}", text[:cut] + generator.choice('"{[\\,e-') + text[cut + 1 :]
+                        )
                         status = self.console.send("POST", f"/api/{route}", text)[0]
                 self.assertIn(status, (200, 400, 403, 404, 409, 414, 431, 503), (route, str(body)[:500]))
         self.assertEqual((producer.flush(90), failures), (0, []))

@@ -16,7 +16,10 @@ AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.Sta
 
 def pem(certificates, name, key=None):
     """Returns the members of a login request for a certificate."""
-    with open(certificates.path(f"{name}.crt")) as certificate, open(certificates.path(f"{key or name}.key")) as private:
+    with (
+        open(certificates.path(f"{name}.crt")) as certificate,
+        open(certificates.path(f"{key or name}.key")) as private,
+    ):
         return {"certificate": certificate.read(), "key": private.read()}
 
 
@@ -24,7 +27,8 @@ class ClientCertificates(unittest.TestCase):
     def start(self, **settings):
         self.cluster = self.enterContext(Cluster(1, **AUTHORIZER, super_users="User:node-1;User:admin"))
         self.certificates = encrypt(
-            self.cluster, ssl_principal_mapping_rules="RULE:^CN=(.*?),O=Example$/$1/", **settings)
+            self.cluster, ssl_principal_mapping_rules="RULE:^CN=(.*?),O=Example$/$1/", **settings
+        )
         self.port = self.cluster.start(120).http_port(1)
 
     def log_in(self, name, **options):
@@ -42,7 +46,10 @@ class ClientCertificates(unittest.TestCase):
         self.assertEqual((ann.session()["user"], ann.get("topics")["topics"]), ("ann", []))
         self.assertEqual(code(ann.try_post("topics/delete", name="secret", confirm="secret")), "forbidden")
         node = self.cluster.nodes[1]
-        eventually(lambda: re.search("principal=User:ann .* target=secret outcome=forbidden", node.tail(1000)), "the audit line")
+        eventually(
+            lambda: re.search("principal=User:ann .* target=secret outcome=forbidden", node.tail(1000)),
+            "the audit line",
+        )
         self.assertNotIn("PRIVATE KEY", node.tail(1000))
 
     def test_an_invalid_certificate_is_rejected_even_if_the_listener_admits_anonymous_clients(self):
@@ -52,10 +59,14 @@ class ClientCertificates(unittest.TestCase):
         self.certificates.make("ann")
         self.certificates.make("expired", days=0)
         self.certificates.make("unmapped", subject="/O=Other/CN=admin")
-        for name, body in [("forged", pem(forger, "admin")), ("other key", pem(self.certificates, "admin", key="ann")),
-                           ("unmapped", pem(self.certificates, "unmapped")), ("empty", {}),
-                           ("expired", pem(self.certificates, "expired")),
-                           ("no key", pem(self.certificates, "admin") | {"key": ""})]:
+        for name, body in [
+            ("forged", pem(forger, "admin")),
+            ("other key", pem(self.certificates, "admin", key="ann")),
+            ("unmapped", pem(self.certificates, "unmapped")),
+            ("empty", {}),
+            ("expired", pem(self.certificates, "expired")),
+            ("no key", pem(self.certificates, "admin") | {"key": ""}),
+        ]:
             self.assertEqual(code(ConsoleClient(self.port).try_post("login", **body)), "login_failed", name)
         self.assertEqual(self.log_in("ann").session()["user"], "ann")
 
@@ -119,10 +130,16 @@ class Sessions(unittest.TestCase):
         browser = client().log_in("ann", "ann-secret")
         cookies = [cookie.split(";")[0] for cookie in browser.headers.get_all("Set-Cookie")]
         attacker = client()
-        eventually(lambda: code(attacker.try_post("login", username="ann", password="guess", mechanism="PLAIN"))
-                   == "rate_limited", "the limit")
+        eventually(
+            lambda: (
+                code(attacker.try_post("login", username="ann", password="guess", mechanism="PLAIN")) == "rate_limited"
+            ),
+            "the limit",
+        )
         client().log_in(*NODE)
-        self.assertEqual(code(client().try_post("login", {"Cookie": cookies[1]}, username="ann", password="ann-secret")), "ok")
+        self.assertEqual(
+            code(client().try_post("login", {"Cookie": cookies[1]}, username="ann", password="ann-secret")), "ok"
+        )
 
     def test_a_login_never_adopts_a_session_id_that_the_browser_presents(self):
         browser = ConsoleClient(self.port)
@@ -132,15 +149,27 @@ class Sessions(unittest.TestCase):
         self.assertEqual(code(browser.try_get("topics")), "login_required")
 
     def test_unused_or_long_parameters_do_not_disguise_an_action_in_the_audit_log(self):
-        filler = "\U0001F600" * 600
-        acl = {"principal": "User:x", "resourceType": "TOPIC", "resourceName": "payroll", "operation": "ALL", "permission": "ALLOW"}
+        filler = "\U0001f600" * 600
+        acl = {
+            "principal": "User:x",
+            "resourceType": "TOPIC",
+            "resourceName": "payroll",
+            "operation": "ALL",
+            "permission": "ALLOW",
+        }
         self.admin.post("acls/create", name="harmless", id=filler, **acl, confirm="User:x")
         self.admin.create_topic("audited")
-        self.admin.post("topics/configure", name="audited", confirm="audited",
-                        configs={"segment.ms": " " * 2_000 + "60000", "retention.ms": "1"})
+        self.admin.post(
+            "topics/configure",
+            name="audited",
+            confirm="audited",
+            configs={"segment.ms": " " * 2_000 + "60000", "retention.ms": "1"},
+        )
         node = self.cluster.nodes[1]
         eventually(lambda: "action=topics/configure" in node.tail(1000), "the audit line")
-        self.assertRegex(node.tail(1000), "acls/create target=User:x .*request.operation=ALL .*request.resourceName=payroll")
+        self.assertRegex(
+            node.tail(1000), "acls/create target=User:x .*request.operation=ALL .*request.resourceName=payroll"
+        )
         self.assertRegex(node.tail(1000), "topics/configure target=audited .*retention.ms")
         self.assertNotIn("harmless", node.tail(1000))
 

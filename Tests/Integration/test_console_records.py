@@ -11,8 +11,11 @@ from console_data import SINGLE_NODE, commit, produce, register_schema
 from logins import NODE, PASSWORDS, LoginCluster
 
 REGISTRY = f"http://127.0.0.1:{PORT_BASE + 61}"
-WITH_REGISTRY = {**SINGLE_NODE, "schema.registry.listeners": REGISTRY,
-                 "schema.registry.kafkastore.topic.replication.factor": 1}
+WITH_REGISTRY = {
+    **SINGLE_NODE,
+    "schema.registry.listeners": REGISTRY,
+    "schema.registry.kafkastore.topic.replication.factor": 1,
+}
 TOTAL = {"name": "total", "type": {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}}
 
 
@@ -31,7 +34,9 @@ class Pages(BrowserTestCase):
     def test_decimals_are_shown_as_numbers_and_can_be_filtered(self):
         self.console.create_topic("orders")
         prefix = struct.pack(">bi", 0, register_schema(REGISTRY, "orders-value", order_schema()))
-        produce(self.cluster, "orders", [{"value": prefix + b"\x04" + struct.pack(">h", cents)} for cents in (12345, 999)])
+        produce(
+            self.cluster, "orders", [{"value": prefix + b"\x04" + struct.pack(">h", cents)} for cents in (12345, 999)]
+        )
         self.open(self.cluster, "topics", "orders", tab="records")
         self.browser.shows_column("records", "Value", ['{ "total": 9.99 }', '{ "total": 123.45 }'])
         self.browser.fill({"Fields": "value.total > 10"})
@@ -52,16 +57,30 @@ class Pages(BrowserTestCase):
     def test_a_committed_offset_is_decoded_from_the_offsets_topic(self):
         self.console.create_topic("consumed")
         commit(self.cluster, ["billing"], "consumed", [7])
-        page = self.console.wait("records", lambda page: page["records"], topic="__consumer_offsets",
-                                 filter="key.group = billing and value.offset = 7")
+        page = self.console.wait(
+            "records",
+            lambda page: page["records"],
+            topic="__consumer_offsets",
+            filter="key.group = billing and value.offset = 7",
+        )
         self.assertEqual(json.loads(page["records"][0]["key"]["json"])["topic"], "consumed")
 
     def test_a_record_that_is_sent_again_has_the_same_bytes(self):
         for topic in "source", "target":
             self.console.create_topic(topic, 3)
         # The value is larger than the part that the page receives.
-        produce(self.cluster, "source", [
-            {"partition": 2, "key": b"\xff\0", "value": bytes(range(256)) * 300, "headers": [("h", None), ("h", b"\xfe")]}])
+        produce(
+            self.cluster,
+            "source",
+            [
+                {
+                    "partition": 2,
+                    "key": b"\xff\0",
+                    "value": bytes(range(256)) * 300,
+                    "headers": [("h", None), ("h", b"\xfe")],
+                }
+            ],
+        )
         self.open(self.cluster, "topics", "source", tab="records")
         self.browser.element(".record").click()
         self.browser.click("Send again")
@@ -70,7 +89,8 @@ class Pages(BrowserTestCase):
         self.console.post("records/resend", topic="source", partition=2, offset=0, toTopic="target")
         exports = (self.console.send("GET", f"/api/records/export?topic={topic}")[1] for topic in ("source", "target"))
         original, *copies = (
-            [json.loads(line)[part] for part in ("key", "value", "headers")] for line in b"".join(exports).splitlines())
+            [json.loads(line)[part] for part in ("key", "value", "headers")] for line in b"".join(exports).splitlines()
+        )
         self.assertEqual(copies, [original, original])
         for missing in {"offset": 9}, {"partition": 3}, {"toTopic": "misspelled"}, {"toPartition": 3}:
             request = {"topic": "source", "partition": 2, "offset": 0, **missing}
@@ -111,7 +131,16 @@ class LagHistory(unittest.TestCase):
         with Cluster(3, offsets_topic_num_partitions=1) as cluster:
             cluster.start(120)
             console = ConsoleClient(cluster.http_port(1))
-            run("topics", "--bootstrap-server", cluster.bootstrap, "--create", "--topic", "t", "--replica-assignment", "1,3")
+            run(
+                "topics",
+                "--bootstrap-server",
+                cluster.bootstrap,
+                "--create",
+                "--topic",
+                "t",
+                "--replica-assignment",
+                "1,3",
+            )
             commit(cluster, ["readers"], "t", [0, 0])
             console.wait("group", lambda group: group["history"]["lag"][-1:] == [0], id="readers")
             cluster.nodes[3].kill()
@@ -123,9 +152,16 @@ class Permissions(unittest.TestCase):
     def setUpClass(cls):
         # The registry has no authorization of its own, so only the console's checks protect it.
         registry = cls.enterClassContext(Cluster(1, port_base=PORT_BASE + 10, **WITH_REGISTRY)).start(120)
-        cls.cluster = cls.enterClassContext(LoginCluster(1, **{
-            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "super.users": "User:node", "console.schema.registry.url": REGISTRY})).start(120)
+        cls.cluster = cls.enterClassContext(
+            LoginCluster(
+                1,
+                **{
+                    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                    "super.users": "User:node",
+                    "console.schema.registry.url": REGISTRY,
+                },
+            )
+        ).start(120)
         ConsoleClient(registry.http_port(1)).wait("schemas", lambda _: True)
         admin = ConsoleClient(cls.cluster.http_port(1)).log_in(*NODE)
         for topic in "shared", "secret":
@@ -133,11 +169,19 @@ class Permissions(unittest.TestCase):
             admin.post("records/produce", topic=topic, value="data")
             admin.post("schemas/register", subject=f"{topic}-value", schema=json.dumps(order_schema()))
         for user, operation in ("ann", "WRITE"), ("bob", "READ"):
-            admin.post("acls/create", principal=f"User:{user}", resourceType="TOPIC", resourceName="shared",
-                       operation=operation, permission="ALLOW", confirm=f"User:{user}")
+            admin.post(
+                "acls/create",
+                principal=f"User:{user}",
+                resourceType="TOPIC",
+                resourceName="shared",
+                operation=operation,
+                permission="ALLOW",
+                confirm=f"User:{user}",
+            )
         admin.wait("acls", lambda found: len(found["acls"]) == 2)
         cls.writer, cls.reader = (
-            ConsoleClient(cls.cluster.http_port(1)).log_in(user, PASSWORDS[user]) for user in ("ann", "bob"))
+            ConsoleClient(cls.cluster.http_port(1)).log_in(user, PASSWORDS[user]) for user in ("ann", "bob")
+        )
 
     def test_sending_a_record_again_needs_read_on_the_source_and_write_on_the_target(self):
         for user in self.writer, self.reader:
@@ -145,14 +189,22 @@ class Permissions(unittest.TestCase):
 
     def test_registering_a_schema_needs_write_on_its_topic(self):
         for user, subject, expected in [
-                (self.writer, "shared-key", "ok"), (self.reader, "shared-key", "forbidden"),
-                (self.writer, "secret-key", "forbidden"), (self.writer, "other", "forbidden")]:
-            self.assertEqual(code(user.try_post("schemas/register", subject=subject, schema='"int"')), expected, subject)
+            (self.writer, "shared-key", "ok"),
+            (self.reader, "shared-key", "forbidden"),
+            (self.writer, "secret-key", "forbidden"),
+            (self.writer, "other", "forbidden"),
+        ]:
+            self.assertEqual(
+                code(user.try_post("schemas/register", subject=subject, schema='"int"')), expected, subject
+            )
 
     def test_a_compatibility_check_reveals_no_schema_of_a_hidden_topic(self):
         hidden = [{"name": "Order", "subject": "secret-value", "version": 1}]
-        for request, expected in [({"subject": "shared-value"}, "ok"), ({"subject": "secret-value"}, "forbidden"),
-                                  ({"subject": "shared-value", "references": hidden}, "forbidden")]:
+        for request, expected in [
+            ({"subject": "shared-value"}, "ok"),
+            ({"subject": "secret-value"}, "forbidden"),
+            ({"subject": "shared-value", "references": hidden}, "forbidden"),
+        ]:
             self.assertEqual(code(self.reader.try_post("schemas/check", schema='"int"', **request)), expected, request)
 
 

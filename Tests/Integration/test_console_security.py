@@ -21,17 +21,31 @@ from logins import NODE, PASSWORDS, LoginCluster
 ACL = {"principal": "User:x", "resourceType": "TOPIC", "resourceName": "t", "operation": "READ", "permission": "ALLOW"}
 # Every route that changes something, with its request and the confirmation that it requires.
 CHANGES = [
-    ("topics/create", {"name": "t"}, None), ("records/produce", {"topic": "t"}, None),
-    ("records/resend", {"topic": "t", "partition": 0, "offset": 0}, None), ("schemas/register", {"subject": "t-key"}, None),
-    ("cluster/elect-preferred", {}, "elect"), ("topics/configure", {"name": "t"}, "t"),
-    ("topics/add-partitions", {"name": "t"}, "t"), ("topics/delete", {"name": "t"}, "t"),
-    ("topics/undelete", {"name": "t"}, None), ("topics/purge", {"name": "t"}, "t"),
-    ("groups/reset", {"id": "g"}, "g"), ("groups/delete", {"id": "g"}, "g"), ("transactions/abort", {"id": "x"}, "x"),
-    ("acls/create", ACL, "User:x"), ("acls/delete", ACL, "User:x"), ("users/set", {"name": "u"}, "u"),
-    ("users/delete", {"name": "u"}, "u"), ("quotas/set", {}, "quota"), ("reassignments/start", {"topic": "t"}, "t"),
-    ("reassignments/cancel", {"topic": "t"}, "t"), ("connectors/action", {"name": "c", "action": "delete"}, "c"),
-    ("connectors/validate", {"name": "c"}, None), ("connectors/create", {"name": "c"}, "c"),
-    ("connectors/configure", {"name": "c"}, "c")]
+    ("topics/create", {"name": "t"}, None),
+    ("records/produce", {"topic": "t"}, None),
+    ("records/resend", {"topic": "t", "partition": 0, "offset": 0}, None),
+    ("schemas/register", {"subject": "t-key"}, None),
+    ("cluster/elect-preferred", {}, "elect"),
+    ("topics/configure", {"name": "t"}, "t"),
+    ("topics/add-partitions", {"name": "t"}, "t"),
+    ("topics/delete", {"name": "t"}, "t"),
+    ("topics/undelete", {"name": "t"}, None),
+    ("topics/purge", {"name": "t"}, "t"),
+    ("groups/reset", {"id": "g"}, "g"),
+    ("groups/delete", {"id": "g"}, "g"),
+    ("transactions/abort", {"id": "x"}, "x"),
+    ("acls/create", ACL, "User:x"),
+    ("acls/delete", ACL, "User:x"),
+    ("users/set", {"name": "u"}, "u"),
+    ("users/delete", {"name": "u"}, "u"),
+    ("quotas/set", {}, "quota"),
+    ("reassignments/start", {"topic": "t"}, "t"),
+    ("reassignments/cancel", {"topic": "t"}, "t"),
+    ("connectors/action", {"name": "c", "action": "delete"}, "c"),
+    ("connectors/validate", {"name": "c"}, None),
+    ("connectors/create", {"name": "c"}, "c"),
+    ("connectors/configure", {"name": "c"}, "c"),
+]
 
 
 class WithoutAuthentication(unittest.TestCase):
@@ -43,18 +57,35 @@ class WithoutAuthentication(unittest.TestCase):
         cls.console.create_topic("t")
 
     def test_a_host_name_that_is_not_allowed_is_rejected_against_dns_rebinding(self):
-        for host, status in [("evil.example", 403), ("localhost.evil.example", 403), ("127.0.0.1.evil.example", 403),
-                             ("", 403), ("[evil]", 403), ("localhost", 200), ("10.1.2.3", 200), ("[::1]", 200),
-                             ("console.example", 200)]:
+        for host, status in [
+            ("evil.example", 403),
+            ("localhost.evil.example", 403),
+            ("127.0.0.1.evil.example", 403),
+            ("", 403),
+            ("[evil]", 403),
+            ("localhost", 200),
+            ("10.1.2.3", 200),
+            ("[::1]", 200),
+            ("console.example", 200),
+        ]:
             for target in "/", "/api/session":
                 self.assertEqual(self.console.send("GET", target, Host=f"{host}:{self.port}")[0], status, host)
         self.assertEqual(self.console.send("GET", "/ready", Host="evil.example")[0], 200)
 
     def test_a_request_from_another_site_or_without_the_token_changes_nothing(self):
-        for headers in [{"X_CSRF_Token": None}, {"X_CSRF_Token": "guess"}, {"Content_Type": "text/plain"},
-                        {"Origin": "http://evil.example"}, {"Origin": "null"}, {"Origin": "http://127.0.0.1:1"},
-                        {"Sec_Fetch_Site": "same-site"}, {"Sec_Fetch_Site": "cross-site"}]:
-            self.assertEqual(code(self.console.try_post("topics/delete", headers, name="t", confirm="t")), "csrf", headers)
+        for headers in [
+            {"X_CSRF_Token": None},
+            {"X_CSRF_Token": "guess"},
+            {"Content_Type": "text/plain"},
+            {"Origin": "http://evil.example"},
+            {"Origin": "null"},
+            {"Origin": "http://127.0.0.1:1"},
+            {"Sec_Fetch_Site": "same-site"},
+            {"Sec_Fetch_Site": "cross-site"},
+        ]:
+            self.assertEqual(
+                code(self.console.try_post("topics/delete", headers, name="t", confirm="t")), "csrf", headers
+            )
         self.assertEqual(self.console.send("GET", "/api/session", Sec_Fetch_Site="cross-site")[0], 403)
         self.assertEqual(code(self.console.try_get("topics/delete", name="t", confirm="t")), "method_not_allowed")
         own = {"Origin": f"http://127.0.0.1:{self.port}"}
@@ -62,10 +93,14 @@ class WithoutAuthentication(unittest.TestCase):
 
     def test_every_response_has_the_content_security_policy_and_data_is_never_html(self):
         self.console.post("records/produce", topic="t", value="<script>alert(1)</script>")
-        for target, kind in [("/", "text/html"), ("/assets/vendor/chart.js", "text/javascript"),
-                             ("/api/records?topic=t", "application/json"), ("/api/topic?name=<b>", "application/json"),
-                             ("/assets/<b>.html", "application/json"),
-                             ("/api/records/export?topic=t", "application/octet-stream")]:
+        for target, kind in [
+            ("/", "text/html"),
+            ("/assets/vendor/chart.js", "text/javascript"),
+            ("/api/records?topic=t", "application/json"),
+            ("/api/topic?name=<b>", "application/json"),
+            ("/assets/<b>.html", "application/json"),
+            ("/api/records/export?topic=t", "application/octet-stream"),
+        ]:
             self.console.send("GET", target)
             headers = self.console.headers
             self.assertEqual((headers.get_content_type(), headers["X-Content-Type-Options"]), (kind, "nosniff"))
@@ -106,9 +141,14 @@ class WithoutAuthentication(unittest.TestCase):
             self.assertIn(b"200 OK", slow.recv(100))
 
     def test_the_probe_server_parses_requests_that_arrive_in_parts(self):
-        for parts, status in [([b"GET /ready?a=b HTTP/1.1\r\nHost: h\r\n\r", b"\n"], 200), ([b"HEAD /live HTTP/1.0\n", b"\n"], 200),
-                              ([b"PUT /ready HTTP/1.1\r\n", b"\r\nbody"], 405), ([b"GET /other HTTP/1.1\r\n\r\n"], 404),
-                              ([b"GET /%zz HTTP/1.1\r\n\r\n"], 400), ([b"GET /ready HTTP/1.1\r\n", b"x" * 8192], 431)]:
+        for parts, status in [
+            ([b"GET /ready?a=b HTTP/1.1\r\nHost: h\r\n\r", b"\n"], 200),
+            ([b"HEAD /live HTTP/1.0\n", b"\n"], 200),
+            ([b"PUT /ready HTTP/1.1\r\n", b"\r\nbody"], 405),
+            ([b"GET /other HTTP/1.1\r\n\r\n"], 404),
+            ([b"GET /%zz HTTP/1.1\r\n\r\n"], 400),
+            ([b"GET /ready HTTP/1.1\r\n", b"x" * 8192], 431),
+        ]:
             with socket.create_connection(("127.0.0.1", self.port), 90) as connection:
                 for part in parts:
                     connection.sendall(part)
@@ -153,11 +193,17 @@ class WithoutAuthentication(unittest.TestCase):
         self.addCleanup(is_done.set)
         post = b"POST /api/topics/create HTTP/1.1\r\nHost: localhost\r\n"
         generator = random.Random(36)
-        for request in [b"GET /api/" + b"a" * 2**20, post + b"X: " + b"a" * 2**20, post + b"Content-Length: -1\r\n\r\n",
-                        post + b"Content-Length: 99999999999999999999\r\n\r\n", b"GET /api/%ff HTTP/1.1\r\n\r\n",
-                        post + b"Transfer-Encoding: chunked\r\n\r\n" + (b"10000\r\n" + b"a" * 2**16 + b"\r\n") * 200,
-                        b"\x16\x03\x01" + bytes(200), b"GET /api/session HTTP/9.9\r\n\r\n",
-                        *(b"GET /api/" + generator.randbytes(300) + b"\r\n\r\n" for _ in range(50))]:
+        for request in [
+            b"GET /api/" + b"a" * 2**20,
+            post + b"X: " + b"a" * 2**20,
+            post + b"Content-Length: -1\r\n\r\n",
+            post + b"Content-Length: 99999999999999999999\r\n\r\n",
+            b"GET /api/%ff HTTP/1.1\r\n\r\n",
+            post + b"Transfer-Encoding: chunked\r\n\r\n" + (b"10000\r\n" + b"a" * 2**16 + b"\r\n") * 200,
+            b"\x16\x03\x01" + bytes(200),
+            b"GET /api/session HTTP/9.9\r\n\r\n",
+            *(b"GET /api/" + generator.randbytes(300) + b"\r\n\r\n" for _ in range(50)),
+        ]:
             self.assertNotEqual(status(request), b"200")
         self.assertEqual(self.console.send("POST", "/api/topics/create", Content_Length=str(2**30))[0], 413)
         self.assertEqual(self.console.send("POST", "/api/topics/create", "[" * 2**20)[0], 400)
@@ -195,8 +241,9 @@ class NodeSettings(unittest.TestCase):
         self.assertEqual(code(console.try_post("topics/create", name="t")), "read_only")
         self.assertIsNotNone(node.child())
         for settings, check in [
-                ({"console.allow.writes": "true"}, lambda: ConsoleClient(console.port).create_topic("t")),
-                ({"console.enable": "false"}, lambda: self.assertEqual(console.send("GET", "/")[0], 404))]:
+            ({"console.allow.writes": "true"}, lambda: ConsoleClient(console.port).create_topic("t")),
+            ({"console.enable": "false"}, lambda: self.assertEqual(console.send("GET", "/")[0], 404)),
+        ]:
             node.kill()
             node.write_config(**settings)
             node.start()
@@ -206,8 +253,9 @@ class NodeSettings(unittest.TestCase):
     def test_https_protects_the_session_and_probes_stay_plain(self):
         cluster = self.enterContext(LoginCluster(1, encrypted=True, console_session_timeout_ms=3_000))
         certificates = Certificates(os.path.join(cluster.directory, "console"))
-        cluster.nodes[1].write_config(console_ssl_keystore_type="PEM",
-                                      console_ssl_keystore_location=certificates.make("console"))
+        cluster.nodes[1].write_config(
+            console_ssl_keystore_type="PEM", console_ssl_keystore_location=certificates.make("console")
+        )
         port = cluster.start(120).http_port(1)
         console = ConsoleClient(port, ssl.create_default_context(cafile=certificates.authority))
         console.log_in("ann", PASSWORDS["ann"])
@@ -224,11 +272,20 @@ class WithAuthentication(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cluster = cls.enterClassContext(LoginCluster(1, **{
-            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "super.users": "User:node;User:ANONYMOUS", "offsets.topic.num.partitions": 1, "console.max.sessions": 6,
-            "console.connect.urls": "http://127.0.0.1:1", "inter.broker.listener.name": "INTERNAL",
-            "listener.security.protocol.map": "SASL:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,INTERNAL:PLAINTEXT"}))
+        cls.cluster = cluster = cls.enterClassContext(
+            LoginCluster(
+                1,
+                **{
+                    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                    "super.users": "User:node;User:ANONYMOUS",
+                    "offsets.topic.num.partitions": 1,
+                    "console.max.sessions": 6,
+                    "console.connect.urls": "http://127.0.0.1:1",
+                    "inter.broker.listener.name": "INTERNAL",
+                    "listener.security.protocol.map": "SASL:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,INTERNAL:PLAINTEXT",
+                },
+            )
+        )
         node, internal = cluster.nodes[1], f"127.0.0.1:{cluster.port_base + 50}"
         cls.internal = internal
         node.write_config(listeners=f"INTERNAL://{internal},{node.properties['listeners']}")
@@ -237,8 +294,18 @@ class WithAuthentication(unittest.TestCase):
         for name in "shared", "secret", "secret-deleted":
             cls.admin.create_topic(name)
             cls.admin.post("records/produce", topic=name, value="private data")
-            run("consumer-groups", "--bootstrap-server", internal, "--group", f"{name}-readers", "--topic", name,
-                "--reset-offsets", "--to-earliest", "--execute")
+            run(
+                "consumer-groups",
+                "--bootstrap-server",
+                internal,
+                "--group",
+                f"{name}-readers",
+                "--topic",
+                name,
+                "--reset-offsets",
+                "--to-earliest",
+                "--execute",
+            )
         cls.admin.post("topics/delete", name="secret-deleted", confirm="secret-deleted")
         for user, operation in ("ann", "READ"), ("bob", "DESCRIBE"):
             cls.admin.post("acls/create", **cls.acl(user, operation, "shared"))
@@ -246,7 +313,12 @@ class WithAuthentication(unittest.TestCase):
 
     @staticmethod
     def acl(user, operation, topic):
-        return ACL | {"principal": f"User:{user}", "operation": operation, "resourceName": topic, "confirm": f"User:{user}"}
+        return ACL | {
+            "principal": f"User:{user}",
+            "operation": operation,
+            "resourceName": topic,
+            "confirm": f"User:{user}",
+        }
 
     def user(self, name, **more):
         return ConsoleClient(self.port).log_in(name, PASSWORDS[name], **more)
@@ -261,7 +333,17 @@ class WithAuthentication(unittest.TestCase):
         stolen = ann.cookie
         ann.post("logout")
         for visitor.cookie in None, stolen, stolen.split("=")[0] + "=":
-            for route in "cluster", "timeline", "topics", "records", "groups", "doctor", "acls", "connectors", "schemas":
+            for route in (
+                "cluster",
+                "timeline",
+                "topics",
+                "records",
+                "groups",
+                "doctor",
+                "acls",
+                "connectors",
+                "schemas",
+            ):
                 self.assertEqual(code(visitor.try_get(route, topic="shared")), "login_required", route)
             for route, body, expected in CHANGES:
                 self.assertEqual(code(visitor.try_post(route, **body, confirm=expected)), "login_required", route)
@@ -276,14 +358,25 @@ class WithAuthentication(unittest.TestCase):
             self.assertNotIn("secret", json.dumps(ann.get(route)), route)
         self.assertEqual(ann.get("topic", name="shared")["groups"], [])
         self.assertIn("Topic shared was created", json.dumps(ann.get("timeline")))
-        for route, query in [("topic", {"name": "secret"}), ("records", {"topic": "secret"}), ("acls", {}), ("users", {}),
-                             ("records/export", {"topic": "secret"}), ("group", {"id": "secret-readers"}), ("quotas", {}),
-                             ("broker", {"id": 1}), ("connectors", {}), ("reassignments", {}),
-                             ("explain", {"kind": "topic", "name": "secret"})]:
+        for route, query in [
+            ("topic", {"name": "secret"}),
+            ("records", {"topic": "secret"}),
+            ("acls", {}),
+            ("users", {}),
+            ("records/export", {"topic": "secret"}),
+            ("group", {"id": "secret-readers"}),
+            ("quotas", {}),
+            ("broker", {"id": 1}),
+            ("connectors", {}),
+            ("reassignments", {}),
+            ("explain", {"kind": "topic", "name": "secret"}),
+        ]:
             self.assertEqual(code(ann.try_get(route, **query)), "forbidden", route)
 
     def test_a_visible_group_reveals_no_more_about_a_hidden_topic_than_kafka_tools_do(self):
-        consumer = Consumer({"bootstrap.servers": self.internal, "group.id": "visible", "auto.offset.reset": "earliest"})
+        consumer = Consumer(
+            {"bootstrap.servers": self.internal, "group.id": "visible", "auto.offset.reset": "earliest"}
+        )
         self.addCleanup(consumer.close)
         consumer.subscribe(["secret"])
         eventually(lambda: consumer.poll(1), "a record")
@@ -297,7 +390,9 @@ class WithAuthentication(unittest.TestCase):
         group = bob.get("group", id="visible")
         self.assertEqual((group["offsets"], group["lag"]), ([], None))
         # The brokers do not filter the assignments of a classic group.
-        described = self.cluster.tool("consumer-groups", "--describe", "--group", "visible", "--members", "--verbose", user="bob")
+        described = self.cluster.tool(
+            "consumer-groups", "--describe", "--group", "visible", "--members", "--verbose", user="bob"
+        )
         self.assertEqual(("secret" in json.dumps(group["members"]), "secret" in described.stdout), (True, True))
 
     def test_reading_records_needs_the_read_permission_and_stops_when_it_is_revoked(self):
@@ -325,7 +420,9 @@ class WithAuthentication(unittest.TestCase):
         ann.try_post("groups/delete", id="a\nforged line", confirm="a\nforged line")
         self.admin.post("users/set", name="eve", mechanism="SCRAM-SHA-512", password="eve-password", confirm="eve")
         eventually(lambda: "action=users/set" in self.log(), "the audit line")
-        self.assertRegex(self.log(), "principal=User:ann peer=127.0.0.1 action=topics/delete target=shared outcome=forbidden")
+        self.assertRegex(
+            self.log(), "principal=User:ann peer=127.0.0.1 action=topics/delete target=shared outcome=forbidden"
+        )
         self.assertRegex(self.log(), "principal=User:node .*action=topics/delete target=secret-deleted outcome=ok")
         for secret in "eve-password", PASSWORDS["ann"], "private data", "\nforged":
             self.assertNotIn(secret, self.log())
@@ -342,7 +439,10 @@ class WithAuthentication(unittest.TestCase):
 
     def test_failed_logins_are_limited_for_each_address(self):
         attacker = ConsoleClient(self.port, source="127.0.0.9")
-        codes = [code(attacker.try_post("login", username="ann", password=f"guess-{i}", mechanism="PLAIN")) for i in range(10)]
+        codes = [
+            code(attacker.try_post("login", username="ann", password=f"guess-{i}", mechanism="PLAIN"))
+            for i in range(10)
+        ]
         self.assertEqual(set(codes), {"login_failed"})
         self.assertEqual(code(attacker.try_post("login", username="ann", password=PASSWORDS["ann"])), "rate_limited")
         self.assertLessEqual(int(attacker.headers["Retry-After"]), 60)
@@ -354,8 +454,9 @@ class WithAuthentication(unittest.TestCase):
         self.admin.get("topics")
 
     def test_a_console_of_its_own_asks_for_a_login_instead_of_using_the_configured_password(self):
-        port = start_console(self, "--bootstrap-server", self.cluster.bootstrap, "--command-config",
-                             self.cluster.properties(*NODE))
+        port = start_console(
+            self, "--bootstrap-server", self.cluster.bootstrap, "--command-config", self.cluster.properties(*NODE)
+        )
         self.assertEqual(code(ConsoleClient(port).try_get("topics")), "login_required")
         self.assertEqual(len(ConsoleClient(port).log_in("ann", PASSWORDS["ann"]).get("topics")["topics"]), 1)
 

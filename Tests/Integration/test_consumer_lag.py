@@ -14,15 +14,20 @@ from cluster import Cluster, decode_binary, run
 from metrics_page import TIMEOUT, MetricsTestCase, select
 
 LAG, SECONDS, DROPPED = "kafka_consumergroup_lag", "martlet_consumergroup_lag_seconds", "martlet_metrics_dropped_series"
-SETTINGS = {"offsets_topic_num_partitions": 3, "transaction_state_log_num_partitions": 1,
-            "group_initial_rebalance_delay_ms": 0}
+SETTINGS = {
+    "offsets_topic_num_partitions": 3,
+    "transaction_state_log_num_partitions": 1,
+    "group_initial_rebalance_delay_ms": 0,
+}
 
 
 def duplicates(samples):
     """Returns the series of kafka_exporter, and the lag in seconds, that occur more than once."""
     counts = collections.Counter(
-        (name, *labels.items()) for name, labels, _ in samples
-        if name.startswith(("kafka_broker", "kafka_topic_", "kafka_consumergroup_", SECONDS)))
+        (name, *labels.items())
+        for name, labels, _ in samples
+        if name.startswith(("kafka_broker", "kafka_topic_", "kafka_consumergroup_", SECONDS))
+    )
     return [series for series, count in counts.items() if count > 1]
 
 
@@ -40,11 +45,20 @@ class LagTestCase(MetricsTestCase):
             self.assertEqual(len(ages), 1)
             self.assertTrue(low <= ages[0] <= high, ages)
             return ages[0]
+
         return self.eventually(check)
 
     def configure(self, *arguments):
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type", "brokers",
-            "--entity-default", *arguments)
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--entity-type",
+            "brokers",
+            "--entity-default",
+            *arguments,
+        )
 
 
 class Lag(LagTestCase):
@@ -89,7 +103,7 @@ class Lag(LagTestCase):
             self.produce("ages", partition, [50_000, 40_000, 30_000])
             self.produce("ages", partition, [-3_000])
         # The committed offset, the lag in records and the lag in seconds. Offset 3 has a timestamp in the future.
-        cases = [(0, 4, 50_000), (1, 3, 40_000), (2, 2, 30_000), (3, 1, 0), (4, 0, 0), (2 ** 63 - 1, 0, 0)]
+        cases = [(0, 4, 50_000), (1, 3, 40_000), (2, 2, 30_000), (3, 1, 0), (4, 0, 0), (2**63 - 1, 0, 0)]
         for offset, _, _ in cases:
             self.commit(f"at-{offset}", "ages", [offset] * 3)
         for offset, records, seconds in cases:
@@ -124,16 +138,25 @@ class Lag(LagTestCase):
 
         def look_up(field, size):
             """Sends ListOffsets v6 with the tagged field 0x4d54, and returns the response."""
-            body = (struct.pack(">hhih", 2, 6, 0, -1) + b"\0" + struct.pack(">ib", -1, 0) + b"\2\7probed\2"
-                    + struct.pack(">iiq", 0, -1, -1) + b"\1\xd4\x9a\1" + size + field + b"\0\0")
+            body = (
+                struct.pack(">hhih", 2, 6, 0, -1)
+                + b"\0"
+                + struct.pack(">ib", -1, 0)
+                + b"\2\7probed\2"
+                + struct.pack(">iiq", 0, -1, -1)
+                + b"\1\xd4\x9a\1"
+                + size
+                + field
+                + b"\0\0"
+            )
             return exchange(connection, body)
 
         with socket.create_connection(("127.0.0.1", self.cluster.port(self.cluster.leader("probed", 0)))) as connection:
-            response = look_up(struct.pack(">qqq", -2 ** 63, 0, 2 ** 63 - 1) + b"odd", b"\x1b")
+            response = look_up(struct.pack(">qqq", -(2**63), 0, 2**63 - 1) + b"odd", b"\x1b")
             below, first, beyond = decode_binary(">qqq", response[-26:-2])
             self.assertEqual((below, beyond), (first, -2))
             self.assertAlmostEqual(first / 1000, time.time(), delta=TIMEOUT)
-            self.assertEqual(len(look_up(bytes(2 ** 21), b"\x80\x80\x80\1")) // 1000, 20_000 * 8 // 1000)
+            self.assertEqual(len(look_up(bytes(2**21), b"\x80\x80\x80\1")) // 1000, 20_000 * 8 // 1000)
 
     def test_each_series_of_kafka_exporter_comes_from_one_broker(self):
         self.cluster.create_topic("single", 3)
@@ -143,12 +166,17 @@ class Lag(LagTestCase):
         self.expect([3], "kafka_brokers")
         self.expect([1, 1, 1], "kafka_broker_info")
         for name, values in {
-            "kafka_topic_partitions": [3], "kafka_topic_partition_current_offset": [0, 5, 0],
-            "kafka_topic_partition_leader": [1, 2, 3], "kafka_topic_partition_replicas": [3] * 3,
-            "kafka_topic_partition_in_sync_replica": [3] * 3, "kafka_topic_partition_leader_is_preferred": [1] * 3,
+            "kafka_topic_partitions": [3],
+            "kafka_topic_partition_current_offset": [0, 5, 0],
+            "kafka_topic_partition_leader": [1, 2, 3],
+            "kafka_topic_partition_replicas": [3] * 3,
+            "kafka_topic_partition_in_sync_replica": [3] * 3,
+            "kafka_topic_partition_leader_is_preferred": [1] * 3,
             "kafka_topic_partition_under_replicated_partition": [0] * 3,
-            "kafka_cluster_partition_replicascount": [3, 0, 0] * 3, "kafka_cluster_partition_atminisr": [0] * 9,
-            "kafka_log_log_logendoffset": [0, 5, 0] * 3, "kafka_log_log_logstartoffset": [0] * 9,
+            "kafka_cluster_partition_replicascount": [3, 0, 0] * 3,
+            "kafka_cluster_partition_atminisr": [0] * 9,
+            "kafka_log_log_logendoffset": [0, 5, 0] * 3,
+            "kafka_log_log_logstartoffset": [0] * 9,
         }.items():
             self.expect(values, name, topic="single")
         self.assertEqual(duplicates(self.scrape()), [])
@@ -164,14 +192,23 @@ class Lag(LagTestCase):
             self.assertEqual(select(own, "kafka_server_raftmetrics_current_vote"), [leader])
             for samples, names in (
                 (own, ["raftmetrics_append_records_rate", "raftmetrics_commit_latency_avg"]),
-                (other, ["raftmetrics_fetch_records_rate", "raftchannelmetrics_request_total",
-                         "raftchannelmetrics_response_total", "raftchannelmetrics_incoming_byte_total",
-                         "raftchannelmetrics_outgoing_byte_total", "socket_server_metrics_connection_count"]),
+                (
+                    other,
+                    [
+                        "raftmetrics_fetch_records_rate",
+                        "raftchannelmetrics_request_total",
+                        "raftchannelmetrics_response_total",
+                        "raftchannelmetrics_incoming_byte_total",
+                        "raftchannelmetrics_outgoing_byte_total",
+                        "socket_server_metrics_connection_count",
+                    ],
+                ),
             ):
                 for name in names:
                     self.assertGreater(sum(select(samples, "kafka_server_" + name)), 0, name)
             (idle,) = select(own, "kafka_network_socketserver_networkprocessoravgidle_percent")
             self.assertTrue(0 < idle < 1, idle)
+
         self.eventually(check)
 
 
@@ -236,16 +273,31 @@ class Faults(LagTestCase):
         self.expect([], LAG)
 
     def test_brokers_need_only_cluster_action_to_look_up_lag(self):
-        self.cluster = Cluster(3, **SETTINGS, **{
-            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "allow.everyone.if.no.acl.found": "true"})
+        self.cluster = Cluster(
+            3,
+            **SETTINGS,
+            **{
+                "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                "allow.everyone.if.no.acl.found": "true",
+            },
+        )
         self.addCleanup(self.cluster.stop)
         for node in self.cluster.nodes.values():
             node.write_config(super_users="User:ANONYMOUS")
         self.cluster.start(TIMEOUT).create_topic("secret", 3)
         self.commit("readers", "secret", [0] * 3)
-        run("acls", "--bootstrap-server", self.cluster.bootstrap, "--add", "--deny-principal", "User:ANONYMOUS",
-            "--operation", "All", "--topic", "secret")
+        run(
+            "acls",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--add",
+            "--deny-principal",
+            "User:ANONYMOUS",
+            "--operation",
+            "All",
+            "--topic",
+            "secret",
+        )
         for node in self.cluster.nodes.values():
             node.terminate(TIMEOUT)
             node.write_config(super_users="User:other")
@@ -260,11 +312,21 @@ class Scale(LagTestCase):
 
     def commit_to_coordinator(self, group, topic, connections):
         """Commits offset 0 for ten partitions with OffsetCommit v2. A client for each group would be too slow."""
+
         def text(value):
             return struct.pack(">h", len(value)) + value.encode()
-        body = (struct.pack(">hhi", 8, 2, 0) + text("test") + text(group) + struct.pack(">i", -1) + text("")
-                + struct.pack(">qi", -1, 1) + text(topic) + struct.pack(">i", 10)
-                + b"".join(struct.pack(">iq", partition, 0) + text("") for partition in range(10)))
+
+        body = (
+            struct.pack(">hhi", 8, 2, 0)
+            + text("test")
+            + text(group)
+            + struct.pack(">i", -1)
+            + text("")
+            + struct.pack(">qi", -1, 1)
+            + text(topic)
+            + struct.pack(">i", 10)
+            + b"".join(struct.pack(">iq", partition, 0) + text("") for partition in range(10))
+        )
         self.assertIn(b"\0\0", [exchange(connection, body)[-2:] for connection in connections])
 
     def test_every_group_is_reported_when_each_lags_in_ten_partitions_of_its_own(self):
@@ -274,7 +336,7 @@ class Scale(LagTestCase):
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
         topics = [f"topic-{number}" for number in range(self.GROUPS)]
         for first in range(0, len(topics), 50):
-            for created in admin.create_topics([NewTopic(name, 10, 1) for name in topics[first:first + 50]]).values():
+            for created in admin.create_topics([NewTopic(name, 10, 1) for name in topics[first : first + 50]]).values():
                 created.result()
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap})
         for topic in topics:
@@ -294,6 +356,7 @@ class Scale(LagTestCase):
             self.assertEqual(sum(age > 0 for age in select(samples, SECONDS)), 10 * self.GROUPS + 1)
             self.assertEqual(sum(select(samples, DROPPED)), 0)
             self.assertEqual(duplicates(samples), [])
+
         self.eventually(check)
 
 

@@ -44,7 +44,7 @@ class ZooKeeperHandler(socketserver.StreamRequestHandler):
             end = 12 + decode_binary_at(">i", request, 8)[0]
             path = request[8:end]
             if operation == 1:
-                self.server.znodes.setdefault(path, request[end:end + 4 + decode_binary_at(">i", request, end)[0]])
+                self.server.znodes.setdefault(path, request[end : end + 4 + decode_binary_at(">i", request, end)[0]])
             self.write(header + (path if operation == 1 else self.server.znodes[path]))
 
 
@@ -78,7 +78,10 @@ class Container(unittest.TestCase):
         log = open(os.path.join(self.directory, "log"), "ab")
         process = subprocess.Popen(
             [BINARY, "container-start", "--config-dir", self.config, "--mounted", self.mounted],
-            env=environment, stdout=log, stderr=log)
+            env=environment,
+            stdout=log,
+            stderr=log,
+        )
         log.close()
         self.processes.append(process)
         deadline = time.monotonic() + 30
@@ -118,8 +121,8 @@ class Container(unittest.TestCase):
         described = run("topics", *self.servers(), "--describe", "--topic", "kept").stdout
         self.assertIn("PartitionCount: 3", described)
         read = run(
-            "console-consumer", *self.servers(), "--topic", "kept", "--from-beginning",
-            "--max-messages", "2").stdout
+            "console-consumer", *self.servers(), "--topic", "kept", "--from-beginning", "--max-messages", "2"
+        ).stdout
         self.assertEqual(sorted(read.split()), ["one", "two"])
         with open(os.path.join(self.directory, "data", "meta.properties")) as file:
             self.assertIn("cluster.id=abcdefghijklmnopqrstuv", file.read())
@@ -130,7 +133,8 @@ class Container(unittest.TestCase):
         with open(os.path.join(self.mounted, "server.properties"), "w") as file:
             file.write(
                 "node.id=4\nprocess.roles=broker,controller\nnum.partitions=2\n"
-                f"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=4@127.0.0.1:{PORT + 1}\n")
+                f"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=4@127.0.0.1:{PORT + 1}\n"
+            )
         process = self.start({**environment, "KAFKA_NUM_PARTITIONS": "5"})
         run("topics", *self.servers(), "--create", "--topic", "made")
         described = run("topics", *self.servers(), "--describe", "--topic", "made").stdout
@@ -141,8 +145,11 @@ class Container(unittest.TestCase):
     def test_invalid_environment_variable_fails_startup_and_names_the_config_key(self):
         done = subprocess.run(
             [BINARY, "container-start", "--config-dir", self.config, "--mounted", self.mounted],
-            env=self.environment(KAFKA_NUM_PARTITIONS="many"), capture_output=True, text=True,
-            timeout=30)
+            env=self.environment(KAFKA_NUM_PARTITIONS="many"),
+            capture_output=True,
+            text=True,
+            timeout=30,
+        )
         self.assertEqual(done.returncode, 1)
         self.assertIn("many for configuration num.partitions", done.stderr)
         self.assertFalse(os.path.exists(os.path.join(self.directory, "data")))
@@ -150,7 +157,11 @@ class Container(unittest.TestCase):
     def rejection(self, environment):
         done = subprocess.run(
             [BINARY, "container-start", "--config-dir", self.config, "--mounted", self.mounted],
-            env=environment, capture_output=True, text=True, timeout=60)
+            env=environment,
+            capture_output=True,
+            text=True,
+            timeout=60,
+        )
         self.assertEqual(done.returncode, 1, done.stderr)
         return done.stderr
 
@@ -165,19 +176,27 @@ class Container(unittest.TestCase):
         with open(path, "w") as file:
             file.write(
                 "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config="
-                f'x.ScramLoginModule required username="{user}" password="{password}";\n')
+                f'x.ScramLoginModule required username="{user}" password="{password}";\n'
+            )
         return [*self.servers(), "--command-config", path]
 
     def test_bitnami_variables_enforce_sasl_and_acls(self):
         environment = self.environment(
             KAFKA_CFG_LISTENERS=f"CLIENT://127.0.0.1:{PORT},CONTROLLER://127.0.0.1:{PORT + 1}",
             KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP="CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
-            KAFKA_CFG_INTER_BROKER_LISTENER_NAME="CLIENT", KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL="PLAIN",
-            KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL="PLAIN", KAFKA_CFG_SUPER_USERS="User:admin;User:node",
+            KAFKA_CFG_INTER_BROKER_LISTENER_NAME="CLIENT",
+            KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL="PLAIN",
+            KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL="PLAIN",
+            KAFKA_CFG_SUPER_USERS="User:admin;User:node",
             KAFKA_CFG_AUTHORIZER_CLASS_NAME="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            KAFKA_CLIENT_USERS="admin,guest", KAFKA_CLIENT_PASSWORDS="a,g", KAFKA_CREATE_TOPICS="orders:2:1",
-            KAFKA_INTER_BROKER_USER="node", KAFKA_INTER_BROKER_PASSWORD="n",
-            KAFKA_CONTROLLER_USER="node", KAFKA_CONTROLLER_PASSWORD="n")
+            KAFKA_CLIENT_USERS="admin,guest",
+            KAFKA_CLIENT_PASSWORDS="a,g",
+            KAFKA_CREATE_TOPICS="orders:2:1",
+            KAFKA_INTER_BROKER_USER="node",
+            KAFKA_INTER_BROKER_PASSWORD="n",
+            KAFKA_CONTROLLER_USER="node",
+            KAFKA_CONTROLLER_PASSWORD="n",
+        )
         del environment["KAFKA_LISTENERS"]
         self.start(environment)
         self.wait_for_topics()
@@ -190,8 +209,12 @@ class Container(unittest.TestCase):
             self.assertEqual(anonymous.recv(4), b"")
 
     def test_startup_topics_are_created_although_the_advertised_address_is_unreachable(self):
-        process = self.start(self.environment(
-            KAFKA_ADVERTISED_LISTENERS=f"PLAINTEXT://127.0.0.1:{PORT + 3}", KAFKA_CREATE_TOPICS="a:3:1,b:1:1:compact"))
+        process = self.start(
+            self.environment(
+                KAFKA_ADVERTISED_LISTENERS=f"PLAINTEXT://127.0.0.1:{PORT + 3}",
+                KAFKA_CREATE_TOPICS="a:3:1,b:1:1:compact",
+            )
+        )
         self.wait_for_topics()
         self.stop(process)
         self.start(self.environment(KAFKA_CREATE_TOPICS="a:5:1"))
@@ -206,9 +229,12 @@ class Container(unittest.TestCase):
         threading.Thread(target=zookeeper.serve_forever).start()
         self.addCleanup(zookeeper.shutdown)
         environment = self.environment(
-            KAFKA_ZOOKEEPER_CONNECT=f"127.0.0.1:{zookeeper.server_address[1]}", KAFKA_BROKER_ID="7",
-            KAFKA_LISTENERS=f"PLAINTEXT://127.0.0.1:{PORT}", KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND="true",
-            KAFKA_AUTHORIZER_CLASS_NAME="kafka.security.authorizer.AclAuthorizer")
+            KAFKA_ZOOKEEPER_CONNECT=f"127.0.0.1:{zookeeper.server_address[1]}",
+            KAFKA_BROKER_ID="7",
+            KAFKA_LISTENERS=f"PLAINTEXT://127.0.0.1:{PORT}",
+            KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND="true",
+            KAFKA_AUTHORIZER_CLASS_NAME="kafka.security.authorizer.AclAuthorizer",
+        )
         self.start(environment)
         self.assertIn("[KafkaServer id=7] started", self.log())
         run("topics", *self.servers(), "--create", "--topic", "t")
@@ -221,20 +247,40 @@ class Container(unittest.TestCase):
         self.start(self.environment())
         topics = {f"{kind}_STORAGE_TOPIC": kind for kind in ("CONFIG", "OFFSET", "STATUS")}
         debezium = {"BOOTSTRAP_SERVERS": f"127.0.0.1:{PORT}", "REST_PORT": str(PORT + 4), **topics}
-        confluent = {f"CONNECT_{name}": value for name, value in {
-            **debezium, "GROUP_ID": "1", "KEY_CONVERTER": "StringConverter", "VALUE_CONVERTER": "StringConverter"}.items()}
+        confluent = {
+            f"CONNECT_{name}": value
+            for name, value in {
+                **debezium,
+                "GROUP_ID": "1",
+                "KEY_CONVERTER": "StringConverter",
+                "VALUE_CONVERTER": "StringConverter",
+            }.items()
+        }
         for variables in debezium, confluent:
             directory = self.enterContext(tempfile.TemporaryDirectory())
-            worker = subprocess.Popen([BINARY, "container-start", "--config-dir", directory], env=variables,
-                                      stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            worker = subprocess.Popen(
+                [BINARY, "container-start", "--config-dir", directory],
+                env=variables,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+            )
             self.processes.append(worker)
-            eventually(lambda: subprocess.run(
-                ["curl", "-fs", f"http://127.0.0.1:{PORT + 4}/health"], capture_output=True).returncode == 0, "the worker")
+            eventually(
+                lambda: (
+                    subprocess.run(
+                        ["curl", "-fs", f"http://127.0.0.1:{PORT + 4}/health"], capture_output=True
+                    ).returncode
+                    == 0
+                ),
+                "the worker",
+            )
             self.assertEqual(os.listdir(directory), ["connect-distributed.properties"])
             self.stop(worker)
 
     def test_the_variables_of_a_program_that_the_image_lacks_start_no_broker(self):
-        self.assertIn("KSQL_BOOTSTRAP_SERVERS configures ksqlDB", self.rejection({"KSQL_BOOTSTRAP_SERVERS": "kafka:9092"}))
+        self.assertIn(
+            "KSQL_BOOTSTRAP_SERVERS configures ksqlDB", self.rejection({"KSQL_BOOTSTRAP_SERVERS": "kafka:9092"})
+        )
         self.assertFalse(os.path.exists(self.config))
 
     def test_config_file_mounted_over_the_generated_one_is_used_and_not_overwritten(self):

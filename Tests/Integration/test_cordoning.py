@@ -24,13 +24,15 @@ class Cordoning(test_log_directories.Directories):
 
     def cordoned(self):
         """Returns the names of node 1's cordoned directories."""
-        broker, = json.loads(self.tool("log-dirs", "--describe", "--broker-list", "1", "--json").stdout)["brokers"]
+        (broker,) = json.loads(self.tool("log-dirs", "--describe", "--broker-list", "1", "--json").stdout)["brokers"]
         return [os.path.basename(entry["path"]) for entry in broker["logDirs"] if entry["isCordoned"]]
 
     def cordon(self, value):
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
         entry = ConfigEntry(SETTING, value, incremental_operation=AlterConfigOpType.SET)
-        future, = admin.incremental_alter_configs([ConfigResource("broker", "1", incremental_configs=[entry])]).values()
+        (future,) = admin.incremental_alter_configs(
+            [ConfigResource("broker", "1", incremental_configs=[entry])]
+        ).values()
         future.result(30)
 
     def creation_error(self, **placement):
@@ -61,8 +63,10 @@ class Cordoning(test_log_directories.Directories):
         self.begin(3, ["a", "b"])
         self.tool("topics", "--create", "--topic", "old", "--replica-assignment", "1:2")
         self.tool("configs", "--alter", "--broker", "1", "--add-config", f"{SETTING}=*")
-        self.wait_until("the controller knows", lambda: (
-            self.creation_error(replication_factor=3) == KafkaError.INVALID_REPLICATION_FACTOR))
+        self.wait_until(
+            "the controller knows",
+            lambda: self.creation_error(replication_factor=3) == KafkaError.INVALID_REPLICATION_FACTOR,
+        )
         self.assertEqual(self.creation_error(replica_assignment=[[2, 1]]), KafkaError.INVALID_REPLICA_ASSIGNMENT)
         self.cluster.create_topic("new", 6, 2)
         self.assertEqual({isr for _, _, members in self.describe("new").values() for isr in members}, {"2", "3"})
@@ -106,18 +110,31 @@ class DiskReplacement(test_log_directories.Directories):
         self.node.start()
         self.node.wait_ready()
         self.wait_until("all replicas exist", lambda: sum(len(found) for _, found in self.log_dirs(1).values()) == 6)
-        self.wait_until("all replicas are in sync", lambda: all(
-            "1" in isr for _, _, isr in self.describe("orders").values()), timeout=60)
+        self.wait_until(
+            "all replicas are in sync",
+            lambda: all("1" in isr for _, _, isr in self.describe("orders").values()),
+            timeout=60,
+        )
         load.stop()
         # With node 1 as the leader, the check reads every acknowledged record from the recreated replicas.
         plan = os.path.join(self.cluster.directory, "plan.json")
         with open(plan, "w") as file:
-            json.dump({"version": 1, "partitions": [
-                {"topic": "orders", "partition": n, "replicas": [1]} for n in range(6)]}, file)
-        run("reassign-partitions", "--bootstrap-server", self.cluster.bootstrap, "--execute",
-            "--reassignment-json-file", plan)
-        self.wait_until("node 1 has the only replicas", lambda: all(
-            state == ("1", "1", {"1"}) for state in self.describe("orders").values()))
+            json.dump(
+                {"version": 1, "partitions": [{"topic": "orders", "partition": n, "replicas": [1]} for n in range(6)]},
+                file,
+            )
+        run(
+            "reassign-partitions",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--execute",
+            "--reassignment-json-file",
+            plan,
+        )
+        self.wait_until(
+            "node 1 has the only replicas",
+            lambda: all(state == ("1", "1", {"1"}) for state in self.describe("orders").values()),
+        )
         check(self.cluster.bootstrap, [load])
 
 

@@ -45,21 +45,30 @@ def forge(path):
 
 class Corruption(unittest.TestCase):
     def begin(self, nodes=3, **settings):
-        self.cluster = Cluster(
-            nodes, log_flush_offset_checkpoint_interval_ms=200, file_delete_delay_ms=100,
-            **settings)
+        self.cluster = Cluster(nodes, log_flush_offset_checkpoint_interval_ms=200, file_delete_delay_ms=100, **settings)
         self.addCleanup(self.cluster.stop)
         self.cluster.start()
 
     def write(self, topic, count=60, first=0, key=None):
-        producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "acks": "all", "linger.ms": 0,
-            "batch.num.messages": 1, "enable.idempotence": True, "log_level": 0})
+        producer = Producer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "acks": "all",
+                "linger.ms": 0,
+                "batch.num.messages": 1,
+                "enable.idempotence": True,
+                "log_level": 0,
+            }
+        )
         failed = []
         for number in range(first, first + count):
             producer.produce(
-                topic, b"%d:" % number + bytes(100_000), key, partition=0,
-                on_delivery=lambda error, _: failed.append(error) if error else None)
+                topic,
+                b"%d:" % number + bytes(100_000),
+                key,
+                partition=0,
+                on_delivery=lambda error, _: failed.append(error) if error else None,
+            )
         self.assertEqual(producer.flush(60), 0)
         self.assertEqual(failed, [])
 
@@ -68,8 +77,7 @@ class Corruption(unittest.TestCase):
         return [int(value.split(b":")[0]) for _, value in records]
 
     def file(self, number, topic, kind, base=0):
-        return os.path.join(
-            self.cluster.nodes[number].properties["log.dirs"], f"{topic}-0", f"{base:020}.{kind}")
+        return os.path.join(self.cluster.nodes[number].properties["log.dirs"], f"{topic}-0", f"{base:020}.{kind}")
 
     def contents(self, number, topic, kind, base=0):
         with open(self.file(number, topic, kind, base), "rb") as file:
@@ -79,8 +87,7 @@ class Corruption(unittest.TestCase):
         node = self.cluster.nodes[number]
         deadline = time.monotonic() + timeout
         while node.tail(100_000).count(word) < count:
-            self.assertLess(
-                time.monotonic(), deadline, f"no {word} in the log of node {number}:\n{node.tail()}")
+            self.assertLess(time.monotonic(), deadline, f"no {word} in the log of node {number}:\n{node.tail()}")
             time.sleep(0.05)
 
     def metric(self, number, name):
@@ -95,8 +102,7 @@ class Corruption(unittest.TestCase):
         self.write("orders")
         # The last entry is the active segment, whose index is not on disk yet.
         places = [("log", 0), ("index", 0), ("timeindex", 0), ("log", 50)]
-        whole = {place: self.contents(self.cluster.leader("orders", 0), "orders", *place)
-                 for place in places}
+        whole = {place: self.contents(self.cluster.leader("orders", 0), "orders", *place) for place in places}
         repairs = dict.fromkeys(self.cluster.nodes, 0)
         # Corrupt each log and index file, first on the leader and then on a follower.
         for kind, base in places:
@@ -107,8 +113,7 @@ class Corruption(unittest.TestCase):
                 repairs[number] += 1
                 self.wait_for(number, "segmentRepaired partition=orders-0", count=repairs[number])
                 for place, bytes_ in whole.items():
-                    self.assertEqual(
-                        self.contents(number, "orders", *place), bytes_, f"{place} of {number}")
+                    self.assertEqual(self.contents(number, "orders", *place), bytes_, f"{place} of {number}")
                 self.assertEqual(self.metric(number, "martlet_log_damaged_segments"), 0)
                 if kind == "log" and is_leader:
                     self.wait_for_another_leader(leader)
@@ -165,16 +170,16 @@ class Corruption(unittest.TestCase):
                 leader, whole = self.begin_cold()
                 # The client does not verify checksums, so the broker must not send the corrupt batch.
                 records = read_all(self.cluster.bootstrap, "orders", 0, timeout=60, **settings)
-                self.assertEqual([value for _, value in records],
-                                 [b"%d:" % number + bytes(100_000) for number in range(60)])
+                self.assertEqual(
+                    [value for _, value in records], [b"%d:" % number + bytes(100_000) for number in range(60)]
+                )
                 self.wait_for(leader, "segmentRepaired partition=orders-0")
                 self.assertEqual(self.contents(leader, "orders", "log", 30), whole)
                 self.wait_for_another_leader(leader)
                 self.cluster.stop()
 
     def test_scrubber_reports_no_divergence_when_only_one_replica_is_compacted(self):
-        self.begin(log_scrub_interval_ms=200, log_scrub_io_max_bytes_per_second=100 * MIB,
-                   log_cleaner_backoff_ms=20)
+        self.begin(log_scrub_interval_ms=200, log_scrub_io_max_bytes_per_second=100 * MIB, log_cleaner_backoff_ms=20)
         # Only the leader compacts.
         for number in (2, 3):
             node = self.cluster.nodes[number]
@@ -182,13 +187,36 @@ class Corruption(unittest.TestCase):
             node.write_config(log_cleaner_enable="false")
             node.start()
             node.wait_ready()
-        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", "orders",
-            "--replica-assignment", "1:2:3", "--config", f"segment.bytes={MIB}",
-            "--config", "cleanup.policy=compact", "--config", "min.cleanable.dirty.ratio=0.01")
+        run(
+            "topics",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--create",
+            "--topic",
+            "orders",
+            "--replica-assignment",
+            "1:2:3",
+            "--config",
+            f"segment.bytes={MIB}",
+            "--config",
+            "cleanup.policy=compact",
+            "--config",
+            "min.cleanable.dirty.ratio=0.01",
+        )
         self.write("orders", 30, key=b"one")
         self.wait_for(1, "logCompacted partition=orders-0")
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type", "topics",
-            "--entity-name", "orders", "--add-config", "cleanup.policy=delete")
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--entity-type",
+            "topics",
+            "--entity-name",
+            "orders",
+            "--add-config",
+            "cleanup.policy=delete",
+        )
         self.write("orders", 30, first=30)
         for number in self.cluster.nodes:
             self.wait_for_rounds(number)
@@ -223,8 +251,12 @@ class Corruption(unittest.TestCase):
 
     def test_unrepairable_corruption_is_logged_once(self):
         self.begin(
-            1, log_scrub_interval_ms=200, log_scrub_io_max_bytes_per_second=100 * MIB,
-            share_coordinator_state_topic_replication_factor=1, share_coordinator_state_topic_min_isr=1)
+            1,
+            log_scrub_interval_ms=200,
+            log_scrub_io_max_bytes_per_second=100 * MIB,
+            share_coordinator_state_topic_replication_factor=1,
+            share_coordinator_state_topic_min_isr=1,
+        )
         self.cluster.create_topic("alone", 1, 1, segment_bytes=MIB)
         self.write("alone")
         path = self.file(1, "alone", "log")
@@ -246,24 +278,42 @@ class Corruption(unittest.TestCase):
                 message = consumer.poll(30)
                 self.assertIsNotNone(message, f"nothing at {number}")
                 self.assertIsNone(message.error(), f"{number}, with corruption at {hole}")
-                self.assertEqual((message.offset(), message.value()),
-                                 (number, b"%d:" % number + bytes(100_000)))
+                self.assertEqual((message.offset(), message.value()), (number, b"%d:" % number + bytes(100_000)))
         message = self.reader(hole).poll(30)
         self.assertIsNotNone(message, "a consumer of the corrupt range hangs")
         self.assertEqual(message.error().code(), KafkaError.INVALID_MSG)
         # A share consumer cannot seek past the corrupt batch, so the broker skips it automatically.
         place = ["--bootstrap-server", self.cluster.bootstrap]
-        run("configs", *place, "--alter", "--entity-type", "groups", "--entity-name", "sharers",
-            "--add-config", "share.auto.offset.reset=earliest")
-        read = run("console-share-consumer", *place, "--topic", "alone", "--group", "sharers", "--max-messages", "64",
-                   "--timeout-ms", "20000").stdout
-        self.assertEqual(
-            [int(line.split(":")[0]) for line in read.splitlines()], [n for n in range(65) if n != hole])
+        run(
+            "configs",
+            *place,
+            "--alter",
+            "--entity-type",
+            "groups",
+            "--entity-name",
+            "sharers",
+            "--add-config",
+            "share.auto.offset.reset=earliest",
+        )
+        read = run(
+            "console-share-consumer",
+            *place,
+            "--topic",
+            "alone",
+            "--group",
+            "sharers",
+            "--max-messages",
+            "64",
+            "--timeout-ms",
+            "20000",
+        ).stdout
+        self.assertEqual([int(line.split(":")[0]) for line in read.splitlines()], [n for n in range(65) if n != hole])
         self.wait_for(1, "shareRecordsLost")
 
     def reader(self, offset):
-        consumer = Consumer({
-            "bootstrap.servers": self.cluster.bootstrap, "group.id": "reader", "enable.auto.commit": False})
+        consumer = Consumer(
+            {"bootstrap.servers": self.cluster.bootstrap, "group.id": "reader", "enable.auto.commit": False}
+        )
         self.addCleanup(consumer.close)
         consumer.assign([TopicPartition("alone", 0, offset)])
         return consumer
@@ -273,16 +323,25 @@ class Corruption(unittest.TestCase):
         self.cluster.create_topic("orders", 1, 3, segment_bytes=MIB, cleanup_policy="delete")
         self.write("orders", 30)
         self.cluster.create_topic(
-            "states", 1, 3, segment_bytes=MIB, cleanup_policy="compact", min_cleanable_dirty_ratio=0.01)
+            "states", 1, 3, segment_bytes=MIB, cleanup_policy="compact", min_cleanable_dirty_ratio=0.01
+        )
         self.write("states", 30, key=b"one")
         self.wait_for(1, "logCompacted partition=states-0")
         node = self.cluster.nodes[1]
         data = node.properties["log.dirs"]
         patterns = [
-            "orders-0/*.index", "orders-0/*.timeindex", "orders-0/*.snapshot",
-            "orders-0/leader-epoch-checkpoint", "orders-0/partition.metadata",
-            "recovery-point-offset-checkpoint", "replication-offset-checkpoint",
-            "log-start-offset-checkpoint", "cleaner-offset-checkpoint", "states-0/*.index", "states-0/*.snapshot"]
+            "orders-0/*.index",
+            "orders-0/*.timeindex",
+            "orders-0/*.snapshot",
+            "orders-0/leader-epoch-checkpoint",
+            "orders-0/partition.metadata",
+            "recovery-point-offset-checkpoint",
+            "replication-offset-checkpoint",
+            "log-start-offset-checkpoint",
+            "cleaner-offset-checkpoint",
+            "states-0/*.index",
+            "states-0/*.snapshot",
+        ]
         tried = 0
         for way in ("terminate", "kill"):
             for pattern in patterns:
@@ -413,22 +472,43 @@ class Corruption(unittest.TestCase):
         resurrect deleted keys, because the follower has already removed their tombstones.
         """
         self.cluster = Cluster(
-            2, log_cleaner_backoff_ms=100, log_flush_offset_checkpoint_interval_ms=100,
-            log_scrub_interval_ms=500, log_scrub_io_max_bytes_per_second=100 * MIB)
+            2,
+            log_cleaner_backoff_ms=100,
+            log_flush_offset_checkpoint_interval_ms=100,
+            log_scrub_interval_ms=500,
+            log_scrub_io_max_bytes_per_second=100 * MIB,
+        )
         self.addCleanup(self.cluster.stop)
         # The leader does not compact, so it keeps every record.
         self.cluster.nodes[1].write_config(log_cleaner_enable="false")
         self.cluster.start()
         configs = {
-            "cleanup.policy": "compact", "segment.bytes": MIB, "min.cleanable.dirty.ratio": 0.01,
-            "delete.retention.ms": 100, "file.delete.delay.ms": 100}
+            "cleanup.policy": "compact",
+            "segment.bytes": MIB,
+            "min.cleanable.dirty.ratio": 0.01,
+            "delete.retention.ms": 100,
+            "file.delete.delay.ms": 100,
+        }
         run(
-            "topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", "states",
-            "--replica-assignment", "1:2",
-            *(word for item in configs.items() for word in ("--config", "%s=%s" % item)))
-        producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "acks": "all", "linger.ms": 0,
-            "batch.num.messages": 1, "log_level": 0})
+            "topics",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--create",
+            "--topic",
+            "states",
+            "--replica-assignment",
+            "1:2",
+            *(word for item in configs.items() for word in ("--config", "%s=%s" % item)),
+        )
+        producer = Producer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "acks": "all",
+                "linger.ms": 0,
+                "batch.num.messages": 1,
+                "log_level": 0,
+            }
+        )
 
         def fill():
             for number in range(25):

@@ -14,8 +14,9 @@ PLACEHOLDER = "__debezium_unavailable_value"
 
 class SinkTestCase(CaptureTestCase):
     def prepare_pipeline(self, name, setup=ITEMS, rows=0, target="", **settings):
-        self.prepare(name, setup, rows, key_converter_schemas_enable="true", value_converter_schemas_enable="true",
-                     **settings)
+        self.prepare(
+            name, setup, rows, key_converter_schemas_enable="true", value_converter_schemas_enable="true", **settings
+        )
         self.postgres.sql(f"CREATE DATABASE {name}_copy")
         self.target(target)
 
@@ -25,9 +26,17 @@ class SinkTestCase(CaptureTestCase):
     def sink_config(self, connection=None, **settings):
         connection = connection or self.postgres.jdbc_settings(f"{self.name}_copy")
         connection["connection.username"] = connection.pop("connection.user")
-        config = {"connector.class": DEBEZIUM_SINK, **connection, "topics": self.topic, "insert.mode": "upsert",
-                  "primary.key.mode": "record_key", "delete.enabled": "true", "schema.evolution": "basic",
-                  "table.name.format": "items", **{key.replace("_", "."): value for key, value in settings.items()}}
+        config = {
+            "connector.class": DEBEZIUM_SINK,
+            **connection,
+            "topics": self.topic,
+            "insert.mode": "upsert",
+            "primary.key.mode": "record_key",
+            "delete.enabled": "true",
+            "schema.evolution": "basic",
+            "table.name.format": "items",
+            **{key.replace("_", "."): value for key, value in settings.items()},
+        }
         return {key: value for key, value in config.items() if value is not None}
 
     def start_sink(self, connection=None, **settings):
@@ -39,6 +48,7 @@ class SinkTestCase(CaptureTestCase):
                 return (run or self.target)(query)
             except AssertionError as error:  # The sink may not have created the table yet.
                 return str(error)
+
         eventually(lambda: rows() == expected, lambda: f"{expected}, not {rows()}\n{self.worker.log()[-2500:]}", 90)
 
     def assert_copied(self, query="SELECT * FROM items ORDER BY id"):
@@ -47,9 +57,14 @@ class SinkTestCase(CaptureTestCase):
 
 class ChangeEvents(SinkTestCase):
     def test_creates_a_table_with_the_sources_types_and_applies_every_operation(self):
-        self.prepare_pipeline("typed", rows=4, skipped_operations="none", setup="""
+        self.prepare_pipeline(
+            "typed",
+            rows=4,
+            skipped_operations="none",
+            setup="""
             CREATE TABLE items (id int PRIMARY KEY, "Day" date, at timestamp, zoned timestamptz, clock time,
-                span interval, doc json, code uuid, flags varbit(5), amount numeric, days date[], data bytea);""")
+                span interval, doc json, code uuid, flags varbit(5), amount numeric, days date[], data bytea);""",
+        )
         self.start_streaming()
         self.start_sink(table_name_format=None, truncate_enabled="true")
         self.sql("""TRUNCATE items; INSERT INTO items (id) VALUES (5), (6), (7); DELETE FROM items WHERE id = 5;
@@ -60,17 +75,31 @@ class ChangeEvents(SinkTestCase):
             INSERT INTO items (id, at, zoned) VALUES (10, 'infinity', '-infinity')""")
         self.assert_target("SELECT * FROM typed_public_items ORDER BY id", self.sql("SELECT * FROM items ORDER BY id"))
         columns = "SELECT {}, atttypid FROM pg_attribute WHERE attrelid = '{}'::regclass AND attnum > 0 ORDER BY attnum"
-        self.assertEqual(self.target(columns.format("attname", "typed_public_items")),
-                         self.sql(columns.format("lower(attname)", "items")))
+        self.assertEqual(
+            self.target(columns.format("attname", "typed_public_items")),
+            self.sql(columns.format("lower(attname)", "items")),
+        )
 
     def test_names_tables_after_the_source_and_takes_keys_from_the_row(self):
         table = 'CREATE TABLE "Other" ("Id" int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, version int);'
-        self.prepare_pipeline("named", rows=2, target=table, setup=ITEMS + table + """
-            ALTER TABLE items ADD "Id" serial, REPLICA IDENTITY FULL; INSERT INTO "Other" (version) VALUES (7), (8);""")
+        self.prepare_pipeline(
+            "named",
+            rows=2,
+            target=table,
+            setup=ITEMS
+            + table
+            + """
+            ALTER TABLE items ADD "Id" serial, REPLICA IDENTITY FULL; INSERT INTO "Other" (version) VALUES (7), (8);""",
+        )
         self.start_streaming()
-        self.start_sink(topics="named.public.items,named.public.Other", quote_identifiers="true",
-                        collection_name_format="${source.schema}.${source.table}", primary_key_mode="record_value",
-                        primary_key_fields="Id", field_exclude_list="named.public.items:version")
+        self.start_sink(
+            topics="named.public.items,named.public.Other",
+            quote_identifiers="true",
+            collection_name_format="${source.schema}.${source.table}",
+            primary_key_mode="record_value",
+            primary_key_fields="Id",
+            field_exclude_list="named.public.items:version",
+        )
         self.sql('DELETE FROM items WHERE id = 1; DELETE FROM "Other" WHERE version = 7')
         self.assert_target("SELECT * FROM items", [["2", "2"]])
         self.assert_copied('SELECT * FROM "Other"')
@@ -93,15 +122,24 @@ class ChangeEvents(SinkTestCase):
     def test_writes_flattened_events_and_temporal_types_to_mariadb(self):
         mariadb = MariaDB(self.cluster.port_base + 51)
         self.addCleanup(mariadb.stop)
-        self.prepare_pipeline("maria", rows=2, transforms="t", transforms_t_type="ExtractNewRecordState", setup="""
-            CREATE TABLE items (id int PRIMARY KEY, day date, at timestamp, zoned timestamptz, doc jsonb);""")
+        self.prepare_pipeline(
+            "maria",
+            rows=2,
+            transforms="t",
+            transforms_t_type="ExtractNewRecordState",
+            setup="""
+            CREATE TABLE items (id int PRIMARY KEY, day date, at timestamp, zoned timestamptz, doc jsonb);""",
+        )
         self.start_streaming()
         self.start_sink(mariadb.jdbc_settings())
         self.sql("""DELETE FROM items WHERE id = 1;
             UPDATE items SET day = '2020-02-29', at = '2020-02-29 01:02:03.4',
                 zoned = '2020-02-29 06:00+05', doc = '[1]'""")
-        self.assert_target("SELECT * FROM items", run=mariadb.sql, expected=[
-            ["2", "2020-02-29", "2020-02-29 01:02:03.400000", "2020-02-29 01:00:00.000000", "[1]"]])
+        self.assert_target(
+            "SELECT * FROM items",
+            run=mariadb.sql,
+            expected=[["2", "2020-02-29", "2020-02-29 01:02:03.400000", "2020-02-29 01:00:00.000000", "[1]"]],
+        )
 
     def test_names_each_missing_privilege_and_continues_after_it_is_granted(self):
         self.prepare_pipeline("denied", rows=1, target="CREATE ROLE writer LOGIN PASSWORD 'pw-1'")
@@ -119,13 +157,17 @@ class ChangeEvents(SinkTestCase):
         self.prepare_pipeline("rejecting")
         confluent = {"connector.class": "JdbcSink", **self.postgres.jdbc_settings(), "topics": "t"}
         for config, name, value in (
-                (self.sink_config(), "primary.key.mode", "record_header"),
-                (self.sink_config(), "primary.key.mode", "none"),
-                (self.sink_config(), "column.naming.strategy", "com.example.Names"),
-                (self.sink_config(), "collection.name.format", "${source.lsn}"),
-                (confluent, "timestamp.fields.list", "at")):
-            body = self.worker.request("PUT", f"/connector-plugins/{config['connector.class']}/config/validate",
-                                       {**config, "name": "n", name: value})[1]
+            (self.sink_config(), "primary.key.mode", "record_header"),
+            (self.sink_config(), "primary.key.mode", "none"),
+            (self.sink_config(), "column.naming.strategy", "com.example.Names"),
+            (self.sink_config(), "collection.name.format", "${source.lsn}"),
+            (confluent, "timestamp.fields.list", "at"),
+        ):
+            body = self.worker.request(
+                "PUT",
+                f"/connector-plugins/{config['connector.class']}/config/validate",
+                {**config, "name": "n", name: value},
+            )[1]
             self.assertEqual([entry["value"]["name"] for entry in body["configs"] if entry["value"]["errors"]], [name])
 
 
@@ -141,15 +183,22 @@ class UnchangedValues(SinkTestCase):
         self.assertNotIn("warnings", self.status("rekey-sink"))
 
     def test_a_value_whose_schema_has_no_placeholder_is_not_replaced(self):
-        self.prepare_pipeline("floats", rows=1, column_truncate_to_4_chars="public.items.body", setup=LARGE + """
+        self.prepare_pipeline(
+            "floats",
+            rows=1,
+            column_truncate_to_4_chars="public.items.body",
+            setup=LARGE
+            + """
             ALTER TABLE items ADD vector float8[] DEFAULT array_fill(1.5, ARRAY[2000]), ADD blobs bytea[]
             DEFAULT ARRAY[repeat('b', 9000)::bytea],
-            ALTER vector SET STORAGE EXTERNAL, ALTER blobs SET STORAGE EXTERNAL;""")
+            ALTER vector SET STORAGE EXTERNAL, ALTER blobs SET STORAGE EXTERNAL;""",
+        )
         self.start_streaming()
         self.start_sink()
         self.sql("UPDATE items SET version = 1")
-        self.assert_target("SELECT version, body, cardinality(vector), length(blobs[1]) FROM items",
-                           [["1", "xxxx", "2000", "9000"]])
+        self.assert_target(
+            "SELECT version, body, cardinality(vector), length(blobs[1]) FROM items", [["1", "xxxx", "2000", "9000"]]
+        )
 
     def test_a_truncated_value_that_cannot_be_read_from_the_table_keeps_its_whole_placeholder(self):
         self.prepare("renamed", setup=LARGE, rows=1, column_truncate_to_4_chars="public.items.body")
@@ -166,10 +215,14 @@ class UnchangedValues(SinkTestCase):
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
 
         def produce(number, **headers):
-            producer.produce(self.topic, headers=headers,
-                             key=json.dumps({"schema": {"type": "struct", "fields": key}, "payload": {"id": number}}),
-                             value=json.dumps({"schema": {"type": "struct", "fields": row},
-                                               "payload": {"id": number, "body": PLACEHOLDER}}))
+            producer.produce(
+                self.topic,
+                headers=headers,
+                key=json.dumps({"schema": {"type": "struct", "fields": key}, "payload": {"id": number}}),
+                value=json.dumps(
+                    {"schema": {"type": "struct", "fields": row}, "payload": {"id": number, "body": PLACEHOLDER}}
+                ),
+            )
             self.assertEqual(producer.flush(120), 0)
 
         produce(1)
@@ -180,13 +233,19 @@ class UnchangedValues(SinkTestCase):
         self.assertEqual(self.target("SELECT id FROM items"), [["1"]])
         self.target("INSERT INTO items VALUES (2, '[]')")
         produce(3)
-        self.assert_target("SELECT id, body FROM items WHERE id > 1 ORDER BY id",
-                           [["2", "[]"], ["3", f'"{PLACEHOLDER}"']])
+        self.assert_target(
+            "SELECT id, body FROM items WHERE id > 1 ORDER BY id", [["2", "[]"], ["3", f'"{PLACEHOLDER}"']]
+        )
 
     def test_the_reselect_post_processor_replaces_the_placeholder(self):
-        self.prepare("reselect", setup=LARGE, rows=1, post_processors="r",
-                     r_type="io.debezium.processors.reselect.ReselectColumnsPostProcessor",
-                     r_reselect_columns_include_list="public.items:body")
+        self.prepare(
+            "reselect",
+            setup=LARGE,
+            rows=1,
+            post_processors="r",
+            r_type="io.debezium.processors.reselect.ReselectColumnsPostProcessor",
+            r_reselect_columns_include_list="public.items:body",
+        )
         self.start_streaming()
         self.sql("UPDATE items SET version = 1")
         self.assert_converges()

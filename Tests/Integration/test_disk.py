@@ -78,9 +78,16 @@ class FullDisk(unittest.TestCase):
             self.node.kill()
 
     def producer(self, **settings):
-        return Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "acks": "all", "log_level": 0,
-            "message.timeout.ms": 60_000, "retry.backoff.ms": 50, **settings})
+        return Producer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "acks": "all",
+                "log_level": 0,
+                "message.timeout.ms": 60_000,
+                "retry.backoff.ms": 50,
+                **settings,
+            }
+        )
 
     def write(self, producer, topic, count, size=100_000):
         """Produces `count` records. Returns the offsets of acknowledged records by number, and the others' errors."""
@@ -94,16 +101,13 @@ class FullDisk(unittest.TestCase):
                 failed.append(error)
 
         for number in range(count):
-            producer.produce(
-                topic, f"{number}:".encode() + os.urandom(size), partition=0, on_delivery=delivered)
+            producer.produce(topic, f"{number}:".encode() + os.urandom(size), partition=0, on_delivery=delivered)
             producer.poll(0)
         producer.flush(90)
         return done, failed
 
     def read(self, topic, count, timeout=30):
-        consumer = Consumer({
-            "bootstrap.servers": self.cluster.bootstrap, "group.id": "r",
-            "enable.auto.commit": False})
+        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "r", "enable.auto.commit": False})
         try:
             consumer.assign([TopicPartition(topic, 0, 0)])
             found = {}
@@ -158,8 +162,11 @@ class FullDisk(unittest.TestCase):
         done = []
         for number in range(150):
             producer.produce(
-                "orders", f"{number}:".encode() + bytes(100_000), partition=0,
-                on_delivery=lambda error, message: done.append((error, message.offset())))
+                "orders",
+                f"{number}:".encode() + bytes(100_000),
+                partition=0,
+                on_delivery=lambda error, message: done.append((error, message.offset())),
+            )
         producer.poll(0)
         self.wait_for("diskFull")
         self.disk.free_space()
@@ -170,8 +177,7 @@ class FullDisk(unittest.TestCase):
 
     def test_retention_frees_space_on_a_full_disk(self):
         self.begin(log_retention_check_interval_ms=1000)
-        self.cluster.create_topic(
-            "orders", 1, 1, segment_bytes=1 * MIB, retention_bytes=-1)
+        self.cluster.create_topic("orders", 1, 1, segment_bytes=1 * MIB, retention_bytes=-1)
         producer = self.producer()
         done, failed = self.write(producer, "orders", 100)
         self.assertEqual(failed, [])
@@ -181,8 +187,18 @@ class FullDisk(unittest.TestCase):
         self.assertTrue(failed)
         self.wait_for("diskFull")
         # Setting the retention limit needs a write to the metadata log. Retention then frees space for all logs.
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type",
-            "topics", "--entity-name", "orders", "--add-config", f"retention.bytes={2 * MIB}")
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--entity-type",
+            "topics",
+            "--entity-name",
+            "orders",
+            "--add-config",
+            f"retention.bytes={2 * MIB}",
+        )
         self.wait_for("diskSpaceAvailable")
         after, failed = self.write(producer, "orders", 20)
         self.assertEqual(failed, [])

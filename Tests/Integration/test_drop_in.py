@@ -89,16 +89,28 @@ class KafkaConfigFiles(unittest.TestCase):
         with open(logins, "w") as file:
             file.write(
                 "KafkaServer {\n  org.apache.kafka.common.security.plain.PlainLoginModule required\n"
-                '    username="node" password="n" user_node="n" user_ann="a";\n};\n')
+                '    username="node" password="n" user_node="n" user_ann="a";\n};\n'
+            )
         for number, node in cluster.nodes.items():
             node.prefix = ["env", f"KAFKA_OPTS=-Djava.security.auth.login.config={logins}"]
             del node.properties["http.listener"]
-            node.write_config(**{
-                "listeners": node.properties["listeners"] + f",SASL://127.0.0.1:{cluster.port(number) + 20}",
-                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL:SASL_PLAINTEXT"})
+            node.write_config(
+                **{
+                    "listeners": node.properties["listeners"] + f",SASL://127.0.0.1:{cluster.port(number) + 20}",
+                    "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL:SASL_PLAINTEXT",
+                }
+            )
         for node in cluster.nodes.values():
-            run("storage", "format", "-t", cluster.cluster_id, "-c", node.config, "--add-scram",
-                "SCRAM-SHA-256=[name=bob,password=b]")
+            run(
+                "storage",
+                "format",
+                "-t",
+                cluster.cluster_id,
+                "-c",
+                node.config,
+                "--add-scram",
+                "SCRAM-SHA-256=[name=bob,password=b]",
+            )
             node.write_config(**{"sasl.enabled.mechanisms": "PLAIN"})
             node.start()
         words = ["Kafka Server started", "creating new entry for bob with mechanism SCRAM_SHA_256"]
@@ -112,7 +124,8 @@ class KafkaConfigFiles(unittest.TestCase):
         with open(config, "w") as file:
             file.write(
                 "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config="
-                'org.apache.kafka.common.security.plain.PlainLoginModule required username="ann" password="a";\n')
+                'org.apache.kafka.common.security.plain.PlainLoginModule required username="ann" password="a";\n'
+            )
         run("topics", "--bootstrap-server", f"127.0.0.1:{cluster.port(2) + 20}", "--command-config", config, "--list")
 
 
@@ -122,8 +135,9 @@ class Background(unittest.TestCase):
         self.addCleanup(cluster.stop)
         # Use a unique node ID, so that `server-stop` does not stop the nodes of other tests.
         node, identity = cluster.nodes[1], 2_000_000 + PORT_BASE
-        node.write_config(node_id=identity, controller_quorum_voters=(
-            f"{identity}@127.0.0.1:{cluster.controller_port(1)}"))
+        node.write_config(
+            node_id=identity, controller_quorum_voters=(f"{identity}@127.0.0.1:{cluster.controller_port(1)}")
+        )
         cluster.format()
         log = os.path.join(cluster.directory, "logs", "kafkaServer.out")
 
@@ -133,16 +147,23 @@ class Background(unittest.TestCase):
 
         def start(*words):
             return subprocess.run(
-                [BINARY, "server-start", "-daemon", node.config, *words], capture_output=True, text=True,
-                timeout=LIMIT, env={**os.environ, "LOG_DIR": os.path.dirname(log)})
+                [BINARY, "server-start", "-daemon", node.config, *words],
+                capture_output=True,
+                text=True,
+                timeout=LIMIT,
+                env={**os.environ, "LOG_DIR": os.path.dirname(log)},
+            )
 
         rejected = start("--override", "num.partitions=none")
         self.assertEqual(rejected.returncode, 1)
         self.assertIn("none", rejected.stderr)
         self.assertFalse(os.path.exists(log))
         piped = subprocess.run(
-            ["bash", "-c", '"$0" server-start -daemon <(cat "$1")', BINARY, node.config], capture_output=True,
-            text=True, timeout=LIMIT)
+            ["bash", "-c", '"$0" server-start -daemon <(cat "$1")', BINARY, node.config],
+            capture_output=True,
+            text=True,
+            timeout=LIMIT,
+        )
         self.assertEqual(piped.returncode, 1)
         self.assertIn("is not a regular file", piped.stderr)
         self.addCleanup(run, "server-stop", "--node-id", str(identity), check=False)
@@ -171,17 +192,22 @@ class Terminal(unittest.TestCase):
             file.write("# für Java\n".encode("latin-1"))
         with open(node.log, "ab") as log:
             node.process = subprocess.Popen(
-                ["bash", "-c", 'exec "$0" server-start <(cat "$1") --override=num.partitions=5', BINARY,
-                 node.config], stdout=log, stderr=log,
+                ["bash", "-c", 'exec "$0" server-start <(cat "$1") --override=num.partitions=5', BINARY, node.config],
+                stdout=log,
+                stderr=log,
                 # The test runner may ignore SIGHUP, for example under nohup, and the child would inherit that.
-                preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL))
+                preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL),
+            )
         node.wait_ready(30)
         server = ["--bootstrap-server", cluster.bootstrap]
         run("topics", *server, "--create", "--topic", "t")
         self.assertIn("PartitionCount: 5", run("topics", *server, "--describe").stdout)
         protected = subprocess.run(
-            ["bash", "-c", '"$0" topics --list --command-config <(echo security.protocol=TLS) "${@}"', BINARY,
-             *server], capture_output=True, text=True, timeout=LIMIT)
+            ["bash", "-c", '"$0" topics --list --command-config <(echo security.protocol=TLS) "${@}"', BINARY, *server],
+            capture_output=True,
+            text=True,
+            timeout=LIMIT,
+        )
         self.assertEqual(protected.returncode, 1)
         self.assertIn("security.protocol=TLS", protected.stderr)
         node.process.send_signal(signal.SIGHUP)
@@ -220,8 +246,10 @@ class OnACluster(unittest.TestCase):
         self.tool("configs", "--alter", "--client-metrics", topic, "--add-config", "interval.ms=60000")
         controller = ["--bootstrap-controller", f"127.0.0.1:{self.cluster.controller_port(2)}"]
         for words, setting in (
-                ("topics", "retention.ms=77777"), ("groups", "consumer.heartbeat.interval.ms=6000"),
-                ("client-metrics", "interval.ms=60000")):
+            ("topics", "retention.ms=77777"),
+            ("groups", "consumer.heartbeat.interval.ms=6000"),
+            ("client-metrics", "interval.ms=60000"),
+        ):
             for server in controller, ["--bootstrap-server", self.cluster.bootstrap]:
                 with self.subTest(type=words, server=server):
                     printed = run("configs", "--describe", "--entity-type", words, *server).stdout
@@ -232,9 +260,22 @@ class OnACluster(unittest.TestCase):
         for words in [], ["--group", "early"]:
             topic = "early" + "".join(words)
             process = subprocess.Popen(
-                [BINARY, "console-consumer", "--bootstrap-server", self.cluster.bootstrap, "--topic", topic,
-                 "--from-beginning", "--max-messages", "1", *words],
-                text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+                [
+                    BINARY,
+                    "console-consumer",
+                    "--bootstrap-server",
+                    self.cluster.bootstrap,
+                    "--topic",
+                    topic,
+                    "--from-beginning",
+                    "--max-messages",
+                    "1",
+                    *words,
+                ],
+                text=True,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.PIPE,
+            )
             self.addCleanup(process.stderr.close)
             self.addCleanup(process.stdout.close)
             self.addCleanup(process.wait)
@@ -253,15 +294,24 @@ class OnACluster(unittest.TestCase):
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "3")
         self.tool("verifiable-consumer", "--topic", topic, "--group-id", topic, "--max-messages", "3")
         printed = self.tool(
-            "console-consumer", "--topic", "__consumer_offsets", "--from-beginning", "--timeout-ms", "2000",
-            "--formatter", "org.apache.kafka.tools.consumer.OffsetsMessageFormatter").stdout
+            "console-consumer",
+            "--topic",
+            "__consumer_offsets",
+            "--from-beginning",
+            "--timeout-ms",
+            "2000",
+            "--formatter",
+            "org.apache.kafka.tools.consumer.OffsetsMessageFormatter",
+        ).stdout
         found = [record for record in map(json.loads, printed.splitlines()) if record["key"]["data"]["group"] == topic]
         self.assertEqual(found[0]["key"], {"type": 1, "data": {"group": topic, "topic": topic, "partition": 0}})
         self.assertEqual(found[0]["value"]["data"]["offset"], 3)
         files = glob.glob(os.path.join(self.cluster.directory, "node-1", "data", "__consumer_offsets-*", "*.log"))
         dumped = run("dump-log", "--offsets-decoder", "--files", ",".join(files)).stdout
-        self.assertIn('key: {"type":"1","data":{"group":"%s","topic":"%s","partition":0}} payload: '
-                      '{"version":"' % (topic, topic), dumped)
+        self.assertIn(
+            'key: {"type":"1","data":{"group":"%s","topic":"%s","partition":0}} payload: {"version":"' % (topic, topic),
+            dumped,
+        )
         # The dump also decodes the members' subscriptions.
         self.assertIn('"subscription":{"topics":["%s"]' % topic, dumped)
 

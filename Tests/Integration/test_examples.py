@@ -48,8 +48,10 @@ class GoPrograms:
         if cls.directory is not None:
             return cls.directory
         for tool, package in (
-                ("go", "golang-go"), ("/usr/share/gocode/src/github.com/Shopify/sarama", "Sarama"),
-                ("/usr/share/gocode/src/github.com/confluentinc", "confluent-kafka-go")):
+            ("go", "golang-go"),
+            ("/usr/share/gocode/src/github.com/Shopify/sarama", "Sarama"),
+            ("/usr/share/gocode/src/github.com/confluentinc", "confluent-kafka-go"),
+        ):
             if shutil.which(tool) is None and not os.path.isdir(tool):
                 raise unittest.SkipTest(f"{package} is not installed")
         directory = tempfile.mkdtemp(prefix="martlet-examples-")
@@ -58,10 +60,15 @@ class GoPrograms:
         page = blocks("docs/examples/README.md")["Go"][0]
         orders = blocks("docs/examples/orders/README.md")["Run it"][0]
         # Run the Go commands of the first page, and only the build commands of the orders page.
-        script = page + "\n" + orders[orders.index("export GO111MODULE"):]
+        script = page + "\n" + orders[orders.index("export GO111MODULE") :]
         done = subprocess.run(
-            ["bash", "-euo", "pipefail", "-c", script], cwd=directory, capture_output=True, text=True,
-            timeout=BUILD_LIMIT, env={**os.environ, "GOFLAGS": ""})
+            ["bash", "-euo", "pipefail", "-c", script],
+            cwd=directory,
+            capture_output=True,
+            text=True,
+            timeout=BUILD_LIMIT,
+            env={**os.environ, "GOFLAGS": ""},
+        )
         if done.returncode != 0:
             raise AssertionError(done.stdout + done.stderr)
         cls.directory = directory
@@ -71,16 +78,18 @@ class GoPrograms:
 class ExamplePage(Page):
     def setUp(self):
         super().setUp()
-        os.symlink(
-            os.path.join(GoPrograms.build(), "bin"), os.path.join(self.directory, "bin"))
+        os.symlink(os.path.join(GoPrograms.build(), "bin"), os.path.join(self.directory, "bin"))
         self.path = ""
 
     def commands(self, found, *headings):
         """Joins the blocks under `headings` into one shell script, without the build commands that have already run."""
         scripts = [script for heading in headings for script in found.pop(heading)]
         lines = "\n".join(scripts).splitlines()
-        return on_our_ports("\n".join(line for line in lines if "go build" not in line).replace(
-            "for client in confluent-kafka-go sarama; do\ndone\n", ""))
+        return on_our_ports(
+            "\n".join(line for line in lines if "go build" not in line).replace(
+                "for client in confluent-kafka-go sarama; do\ndone\n", ""
+            )
+        )
 
 
 class Examples(ExamplePage):
@@ -113,7 +122,8 @@ class OrdersPage(ExamplePage):
         servers = ",".join(f"localhost:{BASE + n}" for n in range(3))
         process, output = self.background(
             ["bash", "-euo", "pipefail", "-c", f"export PATH=$PWD/.venv/bin:$PATH\nexec {start}"],
-            env={**os.environ, "BOOTSTRAP": servers, "LISTEN": f"127.0.0.1:{BASE + 95}"})
+            env={**os.environ, "BOOTSTRAP": servers, "LISTEN": f"127.0.0.1:{BASE + 95}"},
+        )
         self.wait_for("order service", process, output, lambda: is_served(BASE + 95))
         printed = self.shell("export PATH=$PWD/.build/release:$PATH\n" + on_our_ports(send_request))
         self.assertIn('"order": "a-1", "verdict": "confirmed"', printed)
@@ -140,15 +150,16 @@ class Clients(unittest.TestCase):
         programs = os.path.join(GoPrograms.build(), "bin")
         cls.clients = {
             name: ([os.path.join(programs, f"{name}-producer")], [os.path.join(programs, f"{name}-consumer")])
-            for name in ("confluent-kafka-go", "sarama")}
+            for name in ("confluent-kafka-go", "sarama")
+        }
         for name in ("confluent-kafka-python", "kafka-python"):
             cls.clients[name] = tuple(
-                [sys.executable, os.path.join(EXAMPLES, name, f"{program}.py")]
-                for program in ("producer", "consumer"))
+                [sys.executable, os.path.join(EXAMPLES, name, f"{program}.py")] for program in ("producer", "consumer")
+            )
         if not java_client.missing_prerequisite():
             cls.clients["java"] = tuple(
-                java_client.command(os.path.join(EXAMPLES, "java"), program)
-                for program in ("Producer", "Consumer"))
+                java_client.command(os.path.join(EXAMPLES, "java"), program) for program in ("Producer", "Consumer")
+            )
         cls.cluster = Cluster(3)
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
@@ -223,7 +234,8 @@ class Service:
     def start(self):
         with open(self.log, "ab") as file:
             self.process = subprocess.Popen(
-                self.arguments, env=self.environment, stdout=file, stderr=file, stdin=subprocess.DEVNULL)
+                self.arguments, env=self.environment, stdout=file, stderr=file, stdin=subprocess.DEVNULL
+            )
 
     def kill(self):
         self.process.kill()
@@ -244,14 +256,19 @@ class Orders(unittest.TestCase):
         for topic in TOPICS:
             self.cluster.create_topic(topic, 6, 3)
         environment = {
-            **os.environ, "BOOTSTRAP": self.cluster.bootstrap, "LISTEN": f"127.0.0.1:{self.PORT}",
-            "PYTHONDONTWRITEBYTECODE": "1"}
+            **os.environ,
+            "BOOTSTRAP": self.cluster.bootstrap,
+            "LISTEN": f"127.0.0.1:{self.PORT}",
+            "PYTHONDONTWRITEBYTECODE": "1",
+        }
         self.services = {}
         commands = {
             "order-service": [os.path.join(programs, "order-service")],
             "payment": [os.path.join(programs, "payment")],
-            **{name: [sys.executable, os.path.join(ORDERS, f"{name}.py")]
-               for name in ("inventory", "shipping", "confirmations")},
+            **{
+                name: [sys.executable, os.path.join(ORDERS, f"{name}.py")]
+                for name in ("inventory", "shipping", "confirmations")
+            },
         }
         for name, arguments in commands.items():
             # Run two instances of each service that belongs to a consumer group.
@@ -264,13 +281,19 @@ class Orders(unittest.TestCase):
 
     def put(self, number):
         """Submits an order, and retries until the service accepts it."""
-        body = json.dumps({
-            "item": "lamp", "quantity": 11 if number % 5 == 0 else 1,
-            "amount": 100001 if number % 7 == 0 else 100, "country": "US" if number % 11 == 0 else "CH"})
+        body = json.dumps(
+            {
+                "item": "lamp",
+                "quantity": 11 if number % 5 == 0 else 1,
+                "amount": 100001 if number % 7 == 0 else 100,
+                "country": "US" if number % 11 == 0 else "CH",
+            }
+        )
         deadline = time.monotonic() + LIMIT
         while True:
             request = urllib.request.Request(
-                f"http://127.0.0.1:{self.PORT}/orders/o-{number}", body.encode(), method="PUT")
+                f"http://127.0.0.1:{self.PORT}/orders/o-{number}", body.encode(), method="PUT"
+            )
             try:
                 with urllib.request.urlopen(request, timeout=30) as response:
                     assert response.status == 202
@@ -289,16 +312,19 @@ class Orders(unittest.TestCase):
 
     def confirmations(self):
         return [
-            json.loads(value) for partition in range(6)
-            for _, value in read_all(self.cluster.bootstrap, "order-confirmations", partition)]
+            json.loads(value)
+            for partition in range(6)
+            for _, value in read_all(self.cluster.bootstrap, "order-confirmations", partition)
+        ]
 
     def confirmed(self):
         printed = run(
-            "get-offsets", "--bootstrap-server", self.cluster.bootstrap, "--topic", "order-confirmations",
-            check=False)
+            "get-offsets", "--bootstrap-server", self.cluster.bootstrap, "--topic", "order-confirmations", check=False
+        )
         # A partition's offset may be missing during a leader change.
-        return sum(
-            int(line.split(":")[2] or 0) for line in printed.stdout.splitlines()) if printed.returncode == 0 else 0
+        return (
+            sum(int(line.split(":")[2] or 0) for line in printed.stdout.splitlines()) if printed.returncode == 0 else 0
+        )
 
     def verdict(self, number):
         """Returns the order service's verdict, or None if the service has not consumed it yet."""
@@ -309,8 +335,11 @@ class Orders(unittest.TestCase):
             return None
 
     def expected(self, number):
-        rejected = [service for service, divisor in (("inventory", 5), ("payment", 7), ("shipping", 11))
-                   if number % divisor == 0]
+        rejected = [
+            service
+            for service, divisor in (("inventory", 5), ("payment", 7), ("shipping", 11))
+            if number % divisor == 0
+        ]
         return ("refused" if rejected else "confirmed", rejected)
 
     def inject_fault(self):
@@ -332,8 +361,8 @@ class Orders(unittest.TestCase):
         self.put(0)
         wait_until(lambda: self.confirmed() == 1, "confirmation of the first order")
         customers = [
-            threading.Thread(target=self.customer, args=(range(1 + n, self.COUNT, 4),), daemon=True)
-            for n in range(4)]
+            threading.Thread(target=self.customer, args=(range(1 + n, self.COUNT, 4),), daemon=True) for n in range(4)
+        ]
         for customer in customers:
             customer.start()
         wait_until(lambda: len(self.taken) >= self.COUNT // 3, "orders taken")
@@ -364,11 +393,12 @@ class Orders(unittest.TestCase):
 
     def lag(self, group):
         described = run(
-            "consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--group", group,
-            check=False).stdout
+            "consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--group", group, check=False
+        ).stdout
         rows = [line.split() for line in described.splitlines() if line.startswith(group)]
         # For a partition without a committed offset, the lag is the log end offset.
         return sum(int(row[4] if row[5] == "-" else row[5]) for row in rows) if rows else None
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

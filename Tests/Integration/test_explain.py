@@ -15,10 +15,15 @@ from databases import eventually
 from json_output import document
 from logins import PASSWORDS, LoginCluster
 
-SMALL = {"group_initial_rebalance_delay_ms": 0, "offsets_topic_num_partitions": 1,
-         "transaction_state_log_num_partitions": 1, "transaction_state_log_replication_factor": 1,
-         "transaction_state_log_min_isr": 1, "group_consumer_heartbeat_interval_ms": 500,
-         "group_consumer_min_heartbeat_interval_ms": 500}
+SMALL = {
+    "group_initial_rebalance_delay_ms": 0,
+    "offsets_topic_num_partitions": 1,
+    "transaction_state_log_num_partitions": 1,
+    "transaction_state_log_replication_factor": 1,
+    "transaction_state_log_min_isr": 1,
+    "group_consumer_heartbeat_interval_ms": 500,
+    "group_consumer_min_heartbeat_interval_ms": 500,
+}
 EXIT_CODES = {"healthy": 0, "degraded": 2, "lagging": 2, "rebalancing": 2, "unavailable": 3}
 
 
@@ -26,13 +31,23 @@ class Member:
     """A consumer with its own thread. While `is_blocked` is set, the application does not poll."""
 
     def __init__(self, test, group, topic, name, **settings):
-        self.consumer = Consumer({**test.client, "group.id": group, "client.id": name, "auto.offset.reset": "earliest",
-                                  "auto.commit.interval.ms": 100, **(settings or {"heartbeat.interval.ms": 300})})
+        self.consumer = Consumer(
+            {
+                **test.client,
+                "group.id": group,
+                "client.id": name,
+                "auto.offset.reset": "earliest",
+                "auto.commit.interval.ms": 100,
+                **(settings or {"heartbeat.interval.ms": 300}),
+            }
+        )
         self.partitions, self.is_blocked, self.is_waiting = set(), False, False
         self.records_per_poll = 1000
         self.consumer.subscribe(
-            [topic], on_assign=lambda _, added: self.partitions.update(p.partition for p in added),
-            on_revoke=lambda _, removed: self.partitions.difference_update(p.partition for p in removed))
+            [topic],
+            on_assign=lambda _, added: self.partitions.update(p.partition for p in added),
+            on_revoke=lambda _, removed: self.partitions.difference_update(p.partition for p in removed),
+        )
         test.addCleanup(self.consumer.close)
         test.repeat(self.poll)
 
@@ -69,6 +84,7 @@ class Explaining:
             self.assertEqual(done.returncode, EXIT_CODES[found["state"]])
             found.update({finding["check"]: finding for finding in found["findings"]})
             return found if found["state"] == state and all(check in found for check in checks) else None
+
         return eventually(attempt, lambda: f"{state} with {checks}, not {latest[0]}")
 
     def repeat(self, action):
@@ -78,6 +94,7 @@ class Explaining:
         def loop():
             while not stopping.wait(0.02):
                 action()
+
         thread = threading.Thread(target=loop)
         thread.start()
         self.addCleanup(lambda: (stopping.set(), thread.join()))
@@ -124,12 +141,20 @@ class AnyBroker(Explaining):
         for partition in range(2):
             self.produce("orders", 500, partition)
         found = self.explain("group", "billing", "lagging", "slow-member")
-        self.assertRegex(found["summary"], r"^Group billing is lagging. Member \S+ \(client slow on 127.0.0.1\) has "
-                                           r"committed no progress.$")
-        self.assertRegex(found["slow-member"]["evidence"], rf"^500 unread records in orders-{min(slow.partitions)}, "
-                                                           r"the oldest written .* that lag: 1, that keep up: 1$")
-        self.assertEqual(self.explain("topic", "orders", "healthy", "lagging-groups")["lagging-groups"]["evidence"],
-                         "billing: 500 records")
+        self.assertRegex(
+            found["summary"],
+            r"^Group billing is lagging. Member \S+ \(client slow on 127.0.0.1\) has "
+            r"committed no progress.$",
+        )
+        self.assertRegex(
+            found["slow-member"]["evidence"],
+            rf"^500 unread records in orders-{min(slow.partitions)}, "
+            r"the oldest written .* that lag: 1, that keep up: 1$",
+        )
+        self.assertEqual(
+            self.explain("topic", "orders", "healthy", "lagging-groups")["lagging-groups"]["evidence"],
+            "billing: 500 records",
+        )
         slow.is_blocked = False
         self.explain("group", "billing", "healthy")
 
@@ -157,16 +182,19 @@ class AnyBroker(Explaining):
         for future in admin.delete_records([TopicPartition("events", 0, 10)]).values():
             future.result(60)
         found = self.explain("group", "archiver", "lagging", "no-members", "offset-out-of-range")
-        self.assertEqual(found["offset-out-of-range"]["evidence"],
-                         "events-0 starts at offset 10, but the group is at 2")
+        self.assertEqual(
+            found["offset-out-of-range"]["evidence"], "events-0 starts at offset 10, but the group is at 2"
+        )
         text = self.tool("explain", "group", "archiver", "--observe", "1", check=False).stdout
         self.assertIn("\nwarning: The group has no members. [no-members]\n    evidence: 18 unread records", text)
         self.assertIn("\nObserved:\n    classic group: Empty, 0 members, coordinator 1\n    events-0: leader 1", text)
 
     def test_the_member_of_a_consumer_protocol_group_that_does_not_release_its_partitions_is_named(self):
         stuck = self.blocked_rebalance("modern", **{"group.protocol": "consumer"})
-        self.assertRegex(self.explain("group", "modern", "rebalancing")["summary"],
-                         r"waits for member \S+ \(client stuck on 127.0.0.1\), which has not ")
+        self.assertRegex(
+            self.explain("group", "modern", "rebalancing")["summary"],
+            r"waits for member \S+ \(client stuck on 127.0.0.1\), which has not ",
+        )
         stuck.is_blocked = False
         self.explain("group", "modern", "healthy")
 
@@ -178,8 +206,10 @@ class AnyBroker(Explaining):
             (["topic", "no such/name"], "Topic 'no such/name' does not exist."),
             (["partition", "known-2"], "Partition known-2 does not exist. The topic has 2 partitions."),
             (["group", "reader"], "Group 'reader' does not exist. Did you mean 'readers'?"),
-            (["partition", "known"], "such as orders-0"), (["partition", "known-99999999999"], "such as orders-0"),
-            (["group", "g" * 40000], "The name of a group"), (["topic"], "The name of a topic"),
+            (["partition", "known"], "such as orders-0"),
+            (["partition", "known-99999999999"], "such as orders-0"),
+            (["group", "g" * 40000], "The name of a group"),
+            (["topic"], "The name of a topic"),
         ]:
             with self.subTest(message):
                 done = self.tool("explain", *arguments, check=False)
@@ -190,8 +220,13 @@ class AnyBroker(Explaining):
 class OneBroker(AnyBroker, unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(1, **SMALL, share_coordinator_state_topic_replication_factor=1,
-                              share_coordinator_state_topic_min_isr=1, share_coordinator_state_topic_num_partitions=1)
+        cls.cluster = Cluster(
+            1,
+            **SMALL,
+            share_coordinator_state_topic_replication_factor=1,
+            share_coordinator_state_topic_min_isr=1,
+            share_coordinator_state_topic_num_partitions=1,
+        )
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start(timeout=120)
 
@@ -199,8 +234,9 @@ class OneBroker(AnyBroker, unittest.TestCase):
         stuck = self.blocked_rebalance("classic")
         found = self.explain("group", "classic", "rebalancing")
         self.assertRegex(found["summary"], r"member \S+ \(client stuck on 127.0.0.1\), which has not rejoined")
-        self.assertRegex(found["rebalancing"]["evidence"],
-                         r"because a member joined: \S+ \(client newcomer .* times out in")
+        self.assertRegex(
+            found["rebalancing"]["evidence"], r"because a member joined: \S+ \(client newcomer .* times out in"
+        )
         stuck.is_blocked = False
         self.explain("group", "classic", "healthy", "recent-rebalance")
 
@@ -232,10 +268,13 @@ class OneBroker(AnyBroker, unittest.TestCase):
     def test_members_that_keep_restarting_are_reported(self):
         self.cluster.create_topic("restarts")
         for _ in range(3):
-            self.tool("console-consumer", "--topic", "restarts", "--group", "restarts", "--timeout-ms", "1000",
-                      check=False)
-        self.assertRegex(self.explain("group", "restarts", "degraded", "frequent-rebalances")
-                         ["frequent-rebalances"]["evidence"], r"\d because a member joined")
+            self.tool(
+                "console-consumer", "--topic", "restarts", "--group", "restarts", "--timeout-ms", "1000", check=False
+            )
+        self.assertRegex(
+            self.explain("group", "restarts", "degraded", "frequent-rebalances")["frequent-rebalances"]["evidence"],
+            r"\d because a member joined",
+        )
 
     def test_a_share_group_is_examined(self):
         self.cluster.create_topic("jobs")
@@ -250,7 +289,7 @@ class OneBroker(AnyBroker, unittest.TestCase):
 class HostileNames(Explaining, unittest.TestCase):
     """Clients choose group and transactional IDs, and operators paste the remedies that contain them into a shell."""
 
-    NAMES = ["it's $(touch injected); `touch injected` \\ \"*\" \u00e9", "--json"]
+    NAMES = ['it\'s $(touch injected); `touch injected` \\ "*" \u00e9', "--json"]
 
     def setUp(self):
         self.cluster = Cluster(1, **SMALL)
@@ -260,8 +299,13 @@ class HostileNames(Explaining, unittest.TestCase):
     def paste(self, remedy):
         """Runs the last command of a remedy in a shell, and returns its output."""
         function = f'martlet() {{ tool=$1; shift; "{BINARY}" $tool --bootstrap-server {self.cluster.bootstrap} "$@"; }}'
-        done = subprocess.run(["sh", "-c", f"{function}; {remedy[remedy.rindex('martlet '):]}"], text=True,
-                              capture_output=True, timeout=180, cwd=self.cluster.directory)
+        done = subprocess.run(
+            ["sh", "-c", f"{function}; {remedy[remedy.rindex('martlet ') :]}"],
+            text=True,
+            capture_output=True,
+            timeout=180,
+            cwd=self.cluster.directory,
+        )
         self.assertNotIn("injected", os.listdir(self.cluster.directory))
         return done.stdout + done.stderr
 
@@ -294,8 +338,15 @@ class FailedBrokers(Explaining, unittest.TestCase):
         self.cluster.start(timeout=120)
 
     def create(self, topic, assignment, *configs):
-        self.tool("topics", "--create", "--topic", topic, "--replica-assignment", assignment,
-                  *(word for config in configs for word in ("--config", config)))
+        self.tool(
+            "topics",
+            "--create",
+            "--topic",
+            topic,
+            "--replica-assignment",
+            assignment,
+            *(word for config in configs for word in ("--config", config)),
+        )
 
     def test_a_dead_broker_explains_a_missing_leader_rejected_writes_and_a_missing_coordinator(self):
         self.start(offsets_topic_replication_factor=1, min_insync_replicas=1)
@@ -320,8 +371,9 @@ class FailedBrokers(Explaining, unittest.TestCase):
         alive = frozen % 3 + 1
         self.create("orders", f"{frozen}:{alive},{alive}:{frozen}")
         self.cluster.nodes[frozen].pause()
-        self.assertIn(f"Broker {frozen} leads 1 partition",
-                      self.explain("partition", "orders-0", "unavailable")["summary"])
+        self.assertIn(
+            f"Broker {frozen} leads 1 partition", self.explain("partition", "orders-0", "unavailable")["summary"]
+        )
         self.explain("partition", "orders-1", "lagging", "stalled-follower")
 
     def test_a_throttled_follower_and_a_reassignment_are_reported_with_their_offsets(self):
@@ -330,38 +382,61 @@ class FailedBrokers(Explaining, unittest.TestCase):
         self.create("behind", "1:3", *throttles)
         self.create("moving", "1", *throttles)
         for broker in "123":
-            self.tool("configs", "--alter", "--broker", broker, "--add-config",
-                      "leader.replication.throttled.rate=1000,follower.replication.throttled.rate=1000")
+            self.tool(
+                "configs",
+                "--alter",
+                "--broker",
+                broker,
+                "--add-config",
+                "leader.replication.throttled.rate=1000,follower.replication.throttled.rate=1000",
+            )
         self.cluster.nodes[3].terminate(120)
         for topic in "behind", "moving":
             self.produce(topic, 10000, producer=Producer({**self.client, "batch.num.messages": 50}))
         self.cluster.nodes[3].start()
         finding = self.explain("partition", "behind-0", "degraded", "follower-behind")["follower-behind"]
         self.assertEqual(finding["what"], "The follower on broker 3 is behind in 1 partition.")
-        offset, lag = map(int, re.match(r"behind-0 is at offset (\d+), (\d+) records behind its leader, and advanced "
-                                        r"by \d+ in .*; replication is throttled$", finding["evidence"]).groups())
+        offset, lag = map(
+            int,
+            re.match(
+                r"behind-0 is at offset (\d+), (\d+) records behind its leader, and advanced "
+                r"by \d+ in .*; replication is throttled$",
+                finding["evidence"],
+            ).groups(),
+        )
         self.assertEqual(offset + lag, 10000)
 
         plan = f"{self.cluster.directory}/plan.json"
         with open(plan, "w") as file:
             file.write('{"version":1,"partitions":[{"topic":"moving","partition":0,"replicas":[2]}]}')
         self.tool("reassign-partitions", "--execute", "--reassignment-json-file", plan)
-        self.assertEqual(self.explain("topic", "moving", "degraded", "reassignment")["summary"],
-                         "Topic moving is degraded. A reassignment is still copying 1 partition to broker 2.")
+        self.assertEqual(
+            self.explain("topic", "moving", "degraded", "reassignment")["summary"],
+            "Topic moving is degraded. A reassignment is still copying 1 partition to broker 2.",
+        )
 
 
 class MissingAcls(Explaining, unittest.TestCase):
     @property
     def client(self):
-        return {**super().client, "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
-                "sasl.username": "ann", "sasl.password": PASSWORDS["ann"]}
+        return {
+            **super().client,
+            "security.protocol": "SASL_PLAINTEXT",
+            "sasl.mechanism": "PLAIN",
+            "sasl.username": "ann",
+            "sasl.password": PASSWORDS["ann"],
+        }
 
     def tool(self, name, *arguments, **more):
         return self.cluster.tool(name, *arguments, timeout=180, **more)
 
     def test_a_missing_acl_is_an_error_for_the_subject_and_a_gap_for_other_evidence(self):
-        self.cluster = LoginCluster(1, super_users="User:node;User:ann", **SMALL,
-                                    authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        self.cluster = LoginCluster(
+            1,
+            super_users="User:node;User:ann",
+            **SMALL,
+            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
         self.addCleanup(self.cluster.stop)
         self.cluster.start(timeout=120)
         self.tool("topics", "--create", "--topic", "payments")
@@ -374,8 +449,11 @@ class MissingAcls(Explaining, unittest.TestCase):
 
         self.tool("acls", "--add", "--allow-principal", "User:bob", "--operation", "Describe", "--topic", "payments")
         found = self.explain("topic", "payments", "lagging", "open-transaction", user="bob")
-        self.assertIn("The producers with open transactions could not be read: this user lacks an ACL "
-                      "(TOPIC_AUTHORIZATION_FAILED).", found["unavailableEvidence"])
+        self.assertIn(
+            "The producers with open transactions could not be read: this user lacks an ACL "
+            "(TOPIC_AUTHORIZATION_FAILED).",
+            found["unavailableEvidence"],
+        )
         self.assertNotIn("secret-id", str(found))
         producer.abort_transaction(60)
 

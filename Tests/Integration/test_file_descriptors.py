@@ -31,9 +31,15 @@ class FileDescriptors(unittest.TestCase):
             node.prefix = ["prlimit", f"--nofile={descriptors}"]
         self.cluster.start()
         self.cluster.create_topic("many", PARTITIONS, nodes)
-        self.producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "message.timeout.ms": 90_000,
-            "batch.num.messages": 1, "log_level": 0})
+        self.producer = Producer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "enable.idempotence": True,
+                "message.timeout.ms": 90_000,
+                "batch.num.messages": 1,
+                "log_level": 0,
+            }
+        )
         self.addCleanup(delattr, self, "producer")
 
     def send(self, records):
@@ -49,14 +55,22 @@ class FileDescriptors(unittest.TestCase):
         self.send({"value": value, "partition": partition} for partition in range(PARTITIONS))
 
     def lines(self, word):
-        return [line for node in self.cluster.nodes.values() for line in node.tail(100_000).splitlines() if word in line]
+        return [
+            line for node in self.cluster.nodes.values() for line in node.tail(100_000).splitlines() if word in line
+        ]
 
     def assert_no_errors(self):
         self.assertEqual(self.lines(" ERROR "), [])
 
     def assert_each_has(self, *values):
-        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "unused",
-                             "enable.auto.commit": False, "log_level": 0})
+        consumer = Consumer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "group.id": "unused",
+                "enable.auto.commit": False,
+                "log_level": 0,
+            }
+        )
         self.addCleanup(consumer.close)
         consumer.assign([TopicPartition("many", partition, 0) for partition in range(PARTITIONS)])
         found = [[] for _ in range(PARTITIONS)]
@@ -134,10 +148,21 @@ class FileDescriptors(unittest.TestCase):
             target = next(path for path in directories if not os.path.exists(os.path.join(path, "many-0")))
             plan = os.path.join(top, "plan.json")
             with open(plan, "w") as file:
-                json.dump({"version": 1, "partitions": [
-                    {"topic": "many", "partition": 0, "replicas": [1], "log_dirs": [target]}]}, file)
-            run("reassign-partitions", "--bootstrap-server", self.cluster.bootstrap, "--execute",
-                "--reassignment-json-file", plan)
+                json.dump(
+                    {
+                        "version": 1,
+                        "partitions": [{"topic": "many", "partition": 0, "replicas": [1], "log_dirs": [target]}],
+                    },
+                    file,
+                )
+            run(
+                "reassign-partitions",
+                "--bootstrap-server",
+                self.cluster.bootstrap,
+                "--execute",
+                "--reassignment-json-file",
+                plan,
+            )
             self.wait_for(lambda: os.path.exists(os.path.join(target, "many-0")))
             self.assertEqual([value for _, value in read_all(self.cluster.bootstrap, "many", 0)], values)
             self.assert_no_errors()

@@ -18,8 +18,7 @@ SELECTOR = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 class FollowerFetching(unittest.TestCase):
     def setUp(self):
         # Follower fetches wait up to 20 s, so a follower is current sooner only if the leader responds early.
-        self.cluster = Cluster(
-            3, replica_selector_class=SELECTOR, replica_fetch_wait_max_ms=20_000)
+        self.cluster = Cluster(3, replica_selector_class=SELECTOR, replica_fetch_wait_max_ms=20_000)
         self.addCleanup(self.cluster.stop)
         for node in self.cluster.nodes.values():
             node.write_config(**{"broker.rack": f"rack-{node.number}"})
@@ -33,17 +32,18 @@ class FollowerFetching(unittest.TestCase):
         errors = []
         for number in range(first, first + count):
             self.producer.produce(
-                "orders", str(number), partition=0,
-                on_delivery=lambda error, _: errors.append(error and str(error)))
+                "orders", str(number), partition=0, on_delivery=lambda error, _: errors.append(error and str(error))
+            )
         self.assertEqual(self.producer.flush(LIMIT), 0)
         self.assertEqual(errors, [None] * count)
 
     def sent(self, number):
         """Returns the bytes of the topic that a node has sent to consumers."""
         return sum(
-            float(line.split()[-1]) for line in self.cluster.nodes[number].metrics().splitlines()
-            if line.startswith("kafka_server_brokertopicmetrics_bytesout_total") and
-            'topic="orders"' in line)
+            float(line.split()[-1])
+            for line in self.cluster.nodes[number].metrics().splitlines()
+            if line.startswith("kafka_server_brokertopicmetrics_bytesout_total") and 'topic="orders"' in line
+        )
 
     def eventually(self, what, condition, limit=LIMIT):
         deadline = time.monotonic() + limit
@@ -52,9 +52,14 @@ class FollowerFetching(unittest.TestCase):
             time.sleep(0.01)
 
     def test_librdkafka_fetches_from_the_follower_in_its_rack_and_falls_back_to_the_leader(self):
-        consumer = Consumer({
-            "bootstrap.servers": self.cluster.bootstrap, "group.id": "unused",
-            "client.rack": f"rack-{self.near}", "auto.offset.reset": "earliest"})
+        consumer = Consumer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "group.id": "unused",
+                "client.rack": f"rack-{self.near}",
+                "auto.offset.reset": "earliest",
+            }
+        )
         self.addCleanup(consumer.close)
         consumer.assign([TopicPartition("orders", 0, 0)])
         values = []
@@ -86,9 +91,23 @@ class FollowerFetching(unittest.TestCase):
         properties.write(f"client.rack=rack-{self.near}\nfetch.max.wait.ms=10000\n")
         properties.flush()
         process = subprocess.Popen(
-            [BINARY, "verifiable-consumer", "--bootstrap-server", self.cluster.bootstrap, "--topic",
-             "orders", "--group-id", "near", "--verbose", "--command-config", properties.name],
-            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+            [
+                BINARY,
+                "verifiable-consumer",
+                "--bootstrap-server",
+                self.cluster.bootstrap,
+                "--topic",
+                "orders",
+                "--group-id",
+                "near",
+                "--verbose",
+                "--command-config",
+                properties.name,
+            ],
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            text=True,
+        )
         self.addCleanup(process.stdout.close)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)

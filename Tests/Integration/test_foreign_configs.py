@@ -37,32 +37,56 @@ class ForeignConfigs(NodeCase):
         self.client.produce("t", [(0, batch(record(b"v"), 1))])
 
     def alter(self, kind, resource, configs):
-        return self.client.call("IncrementalAlterConfigs", 1, Resources=[{
-            "ResourceType": kind, "ResourceName": resource,
-            "Configs": [{"Name": name, "Value": value} for name, value in configs.items()]}
-        ])["Responses"][0]["ErrorCode"]
+        return self.client.call(
+            "IncrementalAlterConfigs",
+            1,
+            Resources=[
+                {
+                    "ResourceType": kind,
+                    "ResourceName": resource,
+                    "Configs": [{"Name": name, "Value": value} for name, value in configs.items()],
+                }
+            ],
+        )["Responses"][0]["ErrorCode"]
 
     def test_unknown_and_invalid_configs_are_ignored_and_do_not_block_other_changes(self):
         self.start_with(
-            config(TOPIC, "t", "message.format.version", "3.0"), config(TOPIC, "t", "segment.bytes", "14"),
-            config(TOPIC, "t", "internal.segment.bytes", "-1"), config(GROUP, "g", "future.setting", "1"),
+            config(TOPIC, "t", "message.format.version", "3.0"),
+            config(TOPIC, "t", "segment.bytes", "14"),
+            config(TOPIC, "t", "internal.segment.bytes", "-1"),
+            config(GROUP, "g", "future.setting", "1"),
             config(GROUP, "g", "share.renew.acknowledge.enable", " FALSE "),
-            config(BROKER, "", "log.retention.ms", "soon"), config(BROKER, "1", "listeners", "nonsense"),
-            config(BROKER, "1", "listener.name.plaintext.max.connections", "${vault:a:b}"))
+            config(BROKER, "", "log.retention.ms", "soon"),
+            config(BROKER, "1", "listeners", "nonsense"),
+            config(BROKER, "1", "listener.name.plaintext.max.connections", "${vault:a:b}"),
+        )
         self.produce()
         self.assertEqual(len(glob.glob(f"{self.data}/t-0/*.log")), 1)
         self.assertEqual(self.alter(TOPIC, "t", {"retention.ms": "1000000"}), 0)
         self.assertEqual(self.alter(GROUP, "g", {"share.isolation.level": "read_committed"}), 0)
         self.assertEqual(self.alter(TOPIC, "t", {"segment.bytes": "14"}), INVALID_CONFIG)
-        described = self.client.call("DescribeConfigs", 4, Resources=[{
-            "ResourceType": GROUP, "ResourceName": "g", "ConfigurationKeys": ["share.renew.acknowledge.enable"]}])
+        described = self.client.call(
+            "DescribeConfigs",
+            4,
+            Resources=[
+                {"ResourceType": GROUP, "ResourceName": "g", "ConfigurationKeys": ["share.renew.acknowledge.enable"]}
+            ],
+        )
         self.assertEqual(described["Results"][0]["Configs"][0]["Value"], "false")
 
     def test_tiered_topic_keeps_its_whole_log_and_is_not_disabled_without_confirmation(self):
         self.node.write_config(log_retention_check_interval_ms=50)
-        self.start_with(*(config(TOPIC, "t", name, value) for name, value in (
-            ("remote.storage.enable", "True"), ("local.retention.ms", "1"), ("internal.segment.bytes", "1"),
-            ("retention.ms", "-1"))))
+        self.start_with(
+            *(
+                config(TOPIC, "t", name, value)
+                for name, value in (
+                    ("remote.storage.enable", "True"),
+                    ("local.retention.ms", "1"),
+                    ("internal.segment.bytes", "1"),
+                    ("retention.ms", "-1"),
+                )
+            )
+        )
         self.produce()
         # Retention has run once it has emptied another topic.
         self.client.create_topic("brief", **{"retention.ms": "1"})

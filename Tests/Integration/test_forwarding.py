@@ -43,7 +43,8 @@ class Envelopes(unittest.TestCase):
         leader = self.cluster.controller()
         self.assertEqual(
             {number: self.envelope_error(number, forwarded) for number in self.cluster.nodes},
-            {number: NONE if number == leader else NOT_CONTROLLER for number in self.cluster.nodes})
+            {number: NONE if number == leader else NOT_CONTROLLER for number in self.cluster.nodes},
+        )
 
     def test_followers_return_not_controller_on_the_envelope_of_describe_quorum(self):
         partitions = ONE_ELEMENT + struct.pack(">i", 0) + NO_TAGS
@@ -52,7 +53,8 @@ class Envelopes(unittest.TestCase):
 
     def test_followers_return_not_controller_on_the_envelope_of_an_admin_request(self):
         self.assert_only_the_leader_accepts(
-            request(LIST_PARTITION_REASSIGNMENTS, struct.pack(">i", 10_000) + NULL_ARRAY))
+            request(LIST_PARTITION_REASSIGNMENTS, struct.pack(">i", 10_000) + NULL_ARRAY)
+        )
 
 
 if __name__ == "__main__":

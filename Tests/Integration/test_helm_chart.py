@@ -27,7 +27,9 @@ from kubelet import Kubelet, matches, read, write
 
 CHART = os.path.join(ROOT, "docker", "helm", "martlet")
 HELM = shutil.which("helm") or shutil.which("helm", path=os.path.join(ROOT, ".build", "helm", "bin"))
-needs_helm = unittest.skipUnless(HELM, "Helm is not installed. Put `helm` on the PATH, or run `make deps` with micromamba")
+needs_helm = unittest.skipUnless(
+    HELM, "Helm is not installed. Put `helm` on the PATH, or run `make deps` with micromamba"
+)
 DOMAIN, ZONE, TIMEOUT = "kafka.svc.cluster.local", "topology.kubernetes.io/zone", 120
 SERVICE = f"martlet.{DOMAIN}"
 
@@ -39,8 +41,13 @@ def documented_values():
 
 
 def helm(*arguments, values):
-    return subprocess.run([HELM, *arguments, "--namespace", "kafka", "--values", "-"], input=json.dumps(values),
-                          capture_output=True, text=True, timeout=TIMEOUT)
+    return subprocess.run(
+        [HELM, *arguments, "--namespace", "kafka", "--values", "-"],
+        input=json.dumps(values),
+        capture_output=True,
+        text=True,
+        timeout=TIMEOUT,
+    )
 
 
 def render(values, *arguments):
@@ -62,30 +69,54 @@ class Rendering(unittest.TestCase):
 
     def test_every_selector_matches_the_intended_pods(self):
         manifests = render({**documented_values(), "controllers": {"dedicated": True}})
-        pods = {each["metadata"]["name"]: {**each["spec"]["template"]["metadata"]["labels"],
-                                           "statefulset.kubernetes.io/pod-name": each["metadata"]["name"] + "-0"}
-                for each in of_kind(manifests, "StatefulSet")}
+        pods = {
+            each["metadata"]["name"]: {
+                **each["spec"]["template"]["metadata"]["labels"],
+                "statefulset.kubernetes.io/pod-name": each["metadata"]["name"] + "-0",
+            }
+            for each in of_kind(manifests, "StatefulSet")
+        }
         selected = {}
         for each in manifests:
             if selector := each.get("spec", {}).get("selector"):
                 selected[each["kind"], each["metadata"]["name"]] = [
-                    name for name, labels in pods.items() if matches(selector.get("matchLabels", selector), labels)]
+                    name for name, labels in pods.items() if matches(selector.get("matchLabels", selector), labels)
+                ]
         brokers, controllers = ["martlet"], ["martlet-controller"]
-        self.assertEqual(selected, {
-            ("StatefulSet", "martlet"): brokers, ("StatefulSet", "martlet-controller"): controllers,
-            ("PodDisruptionBudget", "martlet"): brokers, ("PodDisruptionBudget", "martlet-controller"): controllers,
-            ("Service", "martlet"): brokers, ("Service", "martlet-headless"): brokers + controllers,
-            ("Service", "martlet-0-external"): brokers, ("Service", "martlet-1-external"): [],
-            ("Service", "martlet-2-external"): [], ("PodMonitor", "martlet"): brokers + controllers})
+        self.assertEqual(
+            selected,
+            {
+                ("StatefulSet", "martlet"): brokers,
+                ("StatefulSet", "martlet-controller"): controllers,
+                ("PodDisruptionBudget", "martlet"): brokers,
+                ("PodDisruptionBudget", "martlet-controller"): controllers,
+                ("Service", "martlet"): brokers,
+                ("Service", "martlet-headless"): brokers + controllers,
+                ("Service", "martlet-0-external"): brokers,
+                ("Service", "martlet-1-external"): [],
+                ("Service", "martlet-2-external"): [],
+                ("PodMonitor", "martlet"): brokers + controllers,
+            },
+        )
 
     def test_values_reach_the_manifests(self):
         files = {name: os.path.join(ROOT, "docker", "monitoring", name) for name in ("alerts.yaml", "dashboard.json")}
         manifests = render(
-            {"storage": {"size": "1Ti", "className": "fast"}, "resources": {"limits": {"memory": "4Gi"}},
-             "tolerations": [{"key": "kafka"}], "image": {"repository": "example.com/martlet", "tag": 7},
-             "config": {"log.retention.ms": 604800000, "log.cleaner.min.cleanable.ratio": 0.25,
-                        "log.cleanup.policy": ["compact", "delete"], "ssl.principal.mapping.rules": r"RULE:(\w+)/$1/"}},
-            "--set-file", f"metrics.rules={files['alerts.yaml']},metrics.dashboard={files['dashboard.json']}")
+            {
+                "storage": {"size": "1Ti", "className": "fast"},
+                "resources": {"limits": {"memory": "4Gi"}},
+                "tolerations": [{"key": "kafka"}],
+                "image": {"repository": "example.com/martlet", "tag": 7},
+                "config": {
+                    "log.retention.ms": 604800000,
+                    "log.cleaner.min.cleanable.ratio": 0.25,
+                    "log.cleanup.policy": ["compact", "delete"],
+                    "ssl.principal.mapping.rules": r"RULE:(\w+)/$1/",
+                },
+            },
+            "--set-file",
+            f"metrics.rules={files['alerts.yaml']},metrics.dashboard={files['dashboard.json']}",
+        )
         (stateful_set,) = of_kind(manifests, "StatefulSet")
         claim, pod = stateful_set["spec"]["volumeClaimTemplates"][0]["spec"], stateful_set["spec"]["template"]["spec"]
         self.assertEqual((claim["storageClassName"], claim["resources"]["requests"]["storage"]), ("fast", "1Ti"))
@@ -93,9 +124,15 @@ class Rendering(unittest.TestCase):
         self.assertEqual(pod["containers"][0]["resources"]["limits"], {"memory": "4Gi"})
         self.assertEqual(pod["containers"][0]["image"], "example.com/martlet:7")
         data = {key: value for each in of_kind(manifests, "ConfigMap") for key, value in each["data"].items()}
-        self.assertEqual(data["server.properties"].splitlines()[-4:], [
-            "log.cleaner.min.cleanable.ratio=0.25", "log.cleanup.policy=compact,delete", "log.retention.ms=604800000",
-            r"ssl.principal.mapping.rules=RULE:(\\w+)/$1/"])
+        self.assertEqual(
+            data["server.properties"].splitlines()[-4:],
+            [
+                "log.cleaner.min.cleanable.ratio=0.25",
+                "log.cleanup.policy=compact,delete",
+                "log.retention.ms=604800000",
+                r"ssl.principal.mapping.rules=RULE:(\\w+)/$1/",
+            ],
+        )
         self.assertEqual(json.loads(data["martlet.json"]), json.loads(read(files["dashboard.json"])))
         self.assertEqual(of_kind(manifests, "PrometheusRule")[0]["spec"], yaml.safe_load(read(files["alerts.yaml"])))
 
@@ -112,14 +149,26 @@ class Rendering(unittest.TestCase):
         self.assertEqual(sources({"networkPolicy": {"clients": [], "metrics": []}}), {})
         values = documented_values()
         documented, policy = sources(values), values["networkPolicy"]
-        self.assertEqual(documented, {9092: policy["clients"], 8081: policy["clients"], 9644: policy["console"],
-                                      9404: policy["metrics"], 9095: "everyone"})
+        self.assertEqual(
+            documented,
+            {
+                9092: policy["clients"],
+                8081: policy["clients"],
+                9644: policy["console"],
+                9404: policy["metrics"],
+                9095: "everyone",
+            },
+        )
         self.assertEqual(of_kind(render({"networkPolicy": {"enabled": False}}), "NetworkPolicy"), [])
 
     def test_the_console_is_exposed_only_with_sasl_or_on_request(self):
         sasl = {"sasl": {"enabled": True, "secretName": "users"}}
-        for values, is_exposed in [({}, False), (sasl, True), ({"console": {"expose": True}}, True),
-                                   ({**sasl, "console": {"expose": False}}, False)]:
+        for values, is_exposed in [
+            ({}, False),
+            (sasl, True),
+            ({"console": {"expose": True}}, True),
+            ({**sasl, "console": {"expose": False}}, False),
+        ]:
             manifests = render(values)
             ports = [port["port"] for service in of_kind(manifests, "Service") for port in service["spec"]["ports"]]
             properties = of_kind(manifests, "ConfigMap")[0]["data"]["server.properties"].splitlines()
@@ -130,20 +179,25 @@ class Rendering(unittest.TestCase):
     def test_a_new_configuration_restarts_the_pods_but_a_new_broker_does_not(self):
         def template(values):
             return of_kind(render(values), "StatefulSet")[0]["spec"]["template"]
+
         self.assertEqual(template({"replicas": 4}), template({}))
         self.assertNotEqual(template({"config": {"num.partitions": 2}}), template({}))
 
     def test_values_with_which_the_cluster_cannot_start_are_rejected(self):
         for values, message in [
-            ({"replicas": 2}, "below controllers.replicas"), ({"controllers": {"replicas": 0}}, "at least 1"),
-            ({"tls": {"enabled": True}}, "needs tls.secretName"), ({"sasl": {"enabled": True}}, "needs sasl.secretName"),
-            ({"sasl": {"mechanism": "PLAIN"}}, "must be SCRAM"), ({"external": {"enabled": True}}, "for each broker"),
+            ({"replicas": 2}, "below controllers.replicas"),
+            ({"controllers": {"replicas": 0}}, "at least 1"),
+            ({"tls": {"enabled": True}}, "needs tls.secretName"),
+            ({"sasl": {"enabled": True}}, "needs sasl.secretName"),
+            ({"sasl": {"mechanism": "PLAIN"}}, "must be SCRAM"),
+            ({"external": {"enabled": True}}, "for each broker"),
         ]:
             self.assertIn(message, helm("template", "martlet", CHART, values=values).stderr)
 
 
 def isolated(test):
     """Runs a test in a child process that has network and mount namespaces of its own."""
+
     @functools.wraps(test)
     def wrapper(self):
         if os.environ.get("MARTLET_TEST_ISOLATED"):
@@ -152,8 +206,12 @@ def isolated(test):
             self.skipTest(missing_prerequisite())
         child = subprocess.run(
             [*ISOLATED, sys.executable, os.path.abspath(__file__), f"{type(self).__name__}.{test.__name__}"],
-            env={**os.environ, "MARTLET_TEST_ISOLATED": "1"}, capture_output=True, text=True)
+            env={**os.environ, "MARTLET_TEST_ISOLATED": "1"},
+            capture_output=True,
+            text=True,
+        )
         self.assertEqual(child.returncode, 0, child.stdout + child.stderr)
+
     return wrapper
 
 
@@ -175,7 +233,9 @@ class Pods(unittest.TestCase):
         deadline = time.monotonic() + TIMEOUT
         while not condition():
             if time.monotonic() > deadline:
-                self.fail("".join(f"\n--- {pod.name}\n{read(pod.log)[-3000:]}" for pod in self.kubelet.pods if pod.process))
+                self.fail(
+                    "".join(f"\n--- {pod.name}\n{read(pod.log)[-3000:]}" for pod in self.kubelet.pods if pod.process)
+                )
             time.sleep(0.2)
 
     def start(self, pods):
@@ -190,6 +250,7 @@ class Pods(unittest.TestCase):
         def sizes():
             described = self.tool("topics", "--describe", "--topic", "t", check=False).stdout
             return {len(isr.split(",")) for isr in re.findall(r"Isr: ([\d,]+)", described)}
+
         self.wait_for(lambda: sizes() == {size})
 
     def produce(self, *values):
@@ -202,7 +263,9 @@ class Pods(unittest.TestCase):
     def status(self, url, context=None, **request):
         """Returns the HTTP status of a request, or None if the connection fails."""
         try:
-            with urllib.request.urlopen(urllib.request.Request(url, **request), context=context, timeout=30) as response:
+            with urllib.request.urlopen(
+                urllib.request.Request(url, **request), context=context, timeout=30
+            ) as response:
                 return response.status
         except urllib.error.HTTPError as error:
             return error.code
@@ -218,15 +281,20 @@ class Pods(unittest.TestCase):
 
     def assert_console_lists_topic(self, url, context=None, **credentials):
         opener = urllib.request.build_opener(
-            urllib.request.HTTPSHandler(context=context), urllib.request.HTTPCookieProcessor())
+            urllib.request.HTTPSHandler(context=context), urllib.request.HTTPCookieProcessor()
+        )
 
         def call(path, **request):
             with opener.open(urllib.request.Request(f"{url}/api/{path}", **request), timeout=TIMEOUT) as response:
                 return json.load(response)
+
         session = call("session")
         if credentials:
-            session = call("login", data=json.dumps(credentials).encode(),
-                           headers={"Content-Type": "application/json", "X-CSRF-Token": session["csrfToken"]})
+            session = call(
+                "login",
+                data=json.dumps(credentials).encode(),
+                headers={"Content-Type": "application/json", "X-CSRF-Token": session["csrfToken"]},
+            )
         self.assertEqual(session["readOnly"], not credentials)
         self.assertIn("t", [topic["name"] for topic in call("topics")["topics"]])
 
@@ -259,28 +327,67 @@ class Pods(unittest.TestCase):
         certificates = self.certificates = Certificates(os.path.join(self.directory, "certificates"))
         key, request, certificate = (certificates.path(name) for name in ("tls.key", "tls.csr", "tls.crt"))
         certificates.openssl("genrsa", "-traditional", "-out", key, "2048")
-        certificates.openssl("req", "-new", "-key", key, "-subj", "/CN=martlet", "-out", request, "-addext",
-                             f"subjectAltName=DNS:*.martlet-headless.{DOMAIN},DNS:{SERVICE}")
-        certificates.openssl("x509", "-req", "-in", request, "-CA", certificates.authority, "-CAkey",
-                             certificates.path("ca.key"), "-copy_extensions", "copyall", "-out", certificate)
-        return {"martlet-tls": {"tls.key": read(key), "tls.crt": read(certificate), "ca.crt": read(certificates.authority)},
-                "martlet-users": {"node": "n0de $ecret=\n", "admin": "admin-secret", "ann": "ann-secret"}}
+        certificates.openssl(
+            "req",
+            "-new",
+            "-key",
+            key,
+            "-subj",
+            "/CN=martlet",
+            "-out",
+            request,
+            "-addext",
+            f"subjectAltName=DNS:*.martlet-headless.{DOMAIN},DNS:{SERVICE}",
+        )
+        certificates.openssl(
+            "x509",
+            "-req",
+            "-in",
+            request,
+            "-CA",
+            certificates.authority,
+            "-CAkey",
+            certificates.path("ca.key"),
+            "-copy_extensions",
+            "copyall",
+            "-out",
+            certificate,
+        )
+        return {
+            "martlet-tls": {"tls.key": read(key), "tls.crt": read(certificate), "ca.crt": read(certificates.authority)},
+            "martlet-users": {"node": "n0de $ecret=\n", "admin": "admin-secret", "ann": "ann-secret"},
+        }
 
     def client(self, user, password):
-        return {"bootstrap.servers": f"{SERVICE}:9092", **self.certificates.librdkafka(), "log_level": 0,
-                "security.protocol": "sasl_ssl", "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": user,
-                "sasl.password": password}
+        return {
+            "bootstrap.servers": f"{SERVICE}:9092",
+            **self.certificates.librdkafka(),
+            "log_level": 0,
+            "security.protocol": "sasl_ssl",
+            "sasl.mechanism": "SCRAM-SHA-512",
+            "sasl.username": user,
+            "sasl.password": password,
+        }
 
     @isolated
     def test_the_documented_values_give_a_cluster_with_tls_sasl_racks_and_a_schema_registry(self):
         pods = self.install(documented_values(), self.secrets())
         self.start(pods)
-        self.options = ["--command-config", self.certificates.properties(
-            security_protocol="SASL_SSL", sasl_mechanism="SCRAM-SHA-512", sasl_jaas_config=(
-                'org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="admin-secret";'))]
+        self.options = [
+            "--command-config",
+            self.certificates.properties(
+                security_protocol="SASL_SSL",
+                sasl_mechanism="SCRAM-SHA-512",
+                sasl_jaas_config=(
+                    'org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="admin-secret";'
+                ),
+            ),
+        ]
         admin = AdminClient(self.client("admin", "admin-secret"))
-        self.assertCountEqual([(node.id, node.host, node.rack) for node in admin.describe_cluster().result().nodes],
-                              [(n, pod.host, f"zone-{n}") for n, pod in enumerate(pods)])
+        self.assertCountEqual(
+            [(node.id, node.host, node.rack) for node in admin.describe_cluster().result().nodes],
+            [(n, pod.host, f"zone-{n}") for n, pod in enumerate(pods)],
+        )
         self.tool("topics", "--create", "--topic", "t")
         self.produce("a")
         pods[2].delete()
@@ -304,8 +411,10 @@ class Pods(unittest.TestCase):
         self.assert_console_lists_topic(f"https://{SERVICE}:9644", context, username="admin", password="admin-secret")
         self.assertIn('topic="t"', self.scrape(pods[0]))
         self.assertNotIn('topic="t"', self.scrape(pods[0], 9644))
-        headers = {"Content-Type": "application/json",
-                   "Authorization": "Basic " + base64.b64encode(b"admin:admin-secret").decode()}
+        headers = {
+            "Content-Type": "application/json",
+            "Authorization": "Basic " + base64.b64encode(b"admin:admin-secret").decode(),
+        }
         for pod in pods:
             url = f"https://{pod.host}:8081/subjects/{pod.name}-value/versions"
             self.wait_for(lambda: self.status(url, context, data=b'{"schema": "\\"int\\""}', headers=headers) == 200)
@@ -314,10 +423,16 @@ class Pods(unittest.TestCase):
 
     @isolated
     def test_dedicated_controllers_serve_brokers_that_require_client_certificates(self):
-        pods = self.install({
-            "replicas": 1, "controllers": {"dedicated": True, "replicas": 1}, "console": {"enabled": False},
-            "tls": {"enabled": True, "secretName": "martlet-tls", "clientAuth": "required"},
-            "storage": {"persistent": False}}, self.secrets())
+        pods = self.install(
+            {
+                "replicas": 1,
+                "controllers": {"dedicated": True, "replicas": 1},
+                "console": {"enabled": False},
+                "tls": {"enabled": True, "secretName": "martlet-tls", "clientAuth": "required"},
+                "storage": {"persistent": False},
+            },
+            self.secrets(),
+        )
         self.start(pods)
         self.certificates.make("client")
         self.options = ["--command-config", self.certificates.properties("client")]
@@ -325,8 +440,9 @@ class Pods(unittest.TestCase):
         self.produce("a")
         self.assert_records("a")
         with self.assertRaises(KafkaException):
-            AdminClient({"bootstrap.servers": f"{SERVICE}:9092", **self.certificates.librdkafka(), "log_level": 0}
-                        ).list_topics(timeout=2)
+            AdminClient(
+                {"bootstrap.servers": f"{SERVICE}:9092", **self.certificates.librdkafka(), "log_level": 0}
+            ).list_topics(timeout=2)
         self.assertEqual([self.status(f"http://{pods[0].address}:{port}/") for port in (9404, 9644)], [404, None])
 
     @isolated
@@ -353,7 +469,8 @@ class Pods(unittest.TestCase):
         pod.node = "worker-0"
         for secret, key, value, message in [
             ("martlet-users", "ann", 'a",b', "The password of ann cannot be used"),
-            ("martlet-users", "node", "", "has no key node"), ("martlet-tls", "ca.crt", "", "has no ca.crt"),
+            ("martlet-users", "node", "", "has no key node"),
+            ("martlet-tls", "ca.crt", "", "has no ca.crt"),
         ]:
             secrets[secret][key] = value
             write(pod.log, "")

@@ -14,7 +14,10 @@ from logins import NODE, PASSWORDS, LoginCluster
 from schema_registry import FAST_GROUPS, LIMIT, Registry, Rest, record_schema, registry_port, wait_until
 from standalone_worker import StandaloneWorker
 
-AUTHORIZED = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:node"}
+AUTHORIZED = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users": "User:node",
+}
 BROWSER = {"User-Agent": "Mozilla/5.0", "Accept": "*/*", "Accept-Language": "en"}
 ADMIN = {"user": NODE[0], "password": NODE[1]}
 
@@ -42,15 +45,29 @@ class CrossSite(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         rest = Rest(registry_port(1))
-        cls.cluster = cls.enterClassContext(Cluster(
-            1, schema_registry_listeners=rest.url, schema_registry_allowed_hosts="own.example", **FAST_GROUPS)).start(120)
+        cls.cluster = cls.enterClassContext(
+            Cluster(1, schema_registry_listeners=rest.url, schema_registry_allowed_hosts="own.example", **FAST_GROUPS)
+        ).start(120)
         wait_until(rest.is_up, "the registry")
-        cls.enterClassContext(Registry(cls.cluster, 2, listeners=f"http://0.0.0.0:{registry_port(2)}", host_name="localhost",
-                                       allowed_hosts="own.example", access_control_allow_origin="https://ui"))
+        cls.enterClassContext(
+            Registry(
+                cls.cluster,
+                2,
+                listeners=f"http://0.0.0.0:{registry_port(2)}",
+                host_name="localhost",
+                allowed_hosts="own.example",
+                access_control_allow_origin="https://ui",
+            )
+        )
         cls.ports = [cls.cluster.port_base + 60, cls.cluster.port_base + 61]
         for port, host in zip(cls.ports, ("127.0.0.1", "0.0.0.0")):
-            worker = StandaloneWorker(cls.cluster, cls.cluster.directory, port, listeners=f"http://{host}:{port}",
-                                      rest_allowed_hosts="own.example")
+            worker = StandaloneWorker(
+                cls.cluster,
+                cls.cluster.directory,
+                port,
+                listeners=f"http://{host}:{port}",
+                rest_allowed_hosts="own.example",
+            )
             cls.addClassCleanup(worker.kill)
             worker.start()
         cls.loopback = [(registry_port(1), "/subjects"), (cls.ports[0], "/connectors")]
@@ -66,8 +83,12 @@ class CrossSite(unittest.TestCase):
     def test_a_page_cannot_read_or_delete_after_dns_rebinding(self):
         for port, path in self.loopback + self.public:
             host = f"evil.example:{port}"
-            for method, headers in [("GET", {}), ("GET", BROWSER), ("GET", {**BROWSER, "User-Agent": "curl/8"}),
-                                    ("DELETE", {"Origin": f"http://{host}", "User-Agent": "curl/8"})]:
+            for method, headers in [
+                ("GET", {}),
+                ("GET", BROWSER),
+                ("GET", {**BROWSER, "User-Agent": "curl/8"}),
+                ("DELETE", {"Origin": f"http://{host}", "User-Agent": "curl/8"}),
+            ]:
                 status, _, text = send(port, method, path + "/a" * (method == "DELETE"), Host=host, **headers)
                 self.assertEqual(status, 403, (port, headers))
                 self.assertIn("allowed.hosts", json.loads(text)["message"])
@@ -94,8 +115,12 @@ class CrossSite(unittest.TestCase):
         wait_until(lambda: "payroll" in self.cluster.nodes[1].metrics(), "the series of the topic")
         # After a request for the console, the console's server handles the connection.
         for paths in ["/api/session", "/metrics"], ["/metrics"]:
-            with self.subTest(paths), contextlib.closing(
-                    http.client.HTTPConnection("127.0.0.1", self.cluster.http_port(1), timeout=LIMIT)) as connection:
+            with (
+                self.subTest(paths),
+                contextlib.closing(
+                    http.client.HTTPConnection("127.0.0.1", self.cluster.http_port(1), timeout=LIMIT)
+                ) as connection,
+            ):
                 for path in paths:
                     connection.request("GET", path, headers={"Host": "evil.example", **BROWSER})
                     page = connection.getresponse().read().decode()
@@ -109,19 +134,40 @@ class WithAuthentication(unittest.TestCase):
     def setUpClass(cls):
         cls.admin, cls.ann = Rest(registry_port(1), ":".join(NODE)), Rest(registry_port(1), f"ann:{PASSWORDS['ann']}")
         cls.metrics_port = registry_port(9)
-        cls.cluster = cls.enterClassContext(LoginCluster(
-            1, schema_registry_listeners=cls.admin.url, metrics_listener=f"127.0.0.1:{cls.metrics_port}",
-            **AUTHORIZED, **FAST_GROUPS)).start(120)
+        cls.cluster = cls.enterClassContext(
+            LoginCluster(
+                1,
+                schema_registry_listeners=cls.admin.url,
+                metrics_listener=f"127.0.0.1:{cls.metrics_port}",
+                **AUTHORIZED,
+                **FAST_GROUPS,
+            )
+        ).start(120)
         cls.node = cls.cluster.nodes[1]
         wait_until(cls.admin.is_up, "the registry")
-        cls.cluster.tool("acls", "--add", "--allow-principal", "User:ann", "--operation", "All", "--topic", "ann", "--topic",
-                         "_.ann_", "--resource-pattern-type", "prefixed", **ADMIN)
+        cls.cluster.tool(
+            "acls",
+            "--add",
+            "--allow-principal",
+            "User:ann",
+            "--operation",
+            "All",
+            "--topic",
+            "ann",
+            "--topic",
+            "_.ann_",
+            "--resource-pattern-type",
+            "prefixed",
+            **ADMIN,
+        )
         cls.secret = record_schema("Secret", "salary")
         cls.admin.register("secret-value", cls.secret)
 
     def refer(self, name, subject, type_name):
-        return {"schema": record_schema(name, {"name": "inner", "type": type_name}),
-                "references": [{"name": type_name, "subject": subject, "version": 1}]}
+        return {
+            "schema": record_schema(name, {"name": "inner", "type": type_name}),
+            "references": [{"name": type_name, "subject": subject, "version": 1}],
+        }
 
     def test_the_registry_stops_guessing_at_one_address_and_keeps_serving_other_addresses(self):
         def status(password, source):
@@ -132,24 +178,48 @@ class WithAuthentication(unittest.TestCase):
             statuses = list(pool.map(lambda guess: status(guess, "127.0.0.3"), range(60)))
         self.assertEqual((statuses.count(401), statuses.count(429)), (10, 50))
         self.assertEqual([status(PASSWORDS["bob"], source) for source in ("127.0.0.3", "127.0.0.2")], [429, 200])
-        wait_until(lambda: read_log(self.node).count("registryLoginFailed user=bob peer=127.0.0.3") == 10, "the log lines")
+        wait_until(
+            lambda: read_log(self.node).count("registryLoginFailed user=bob peer=127.0.0.3") == 10, "the log lines"
+        )
 
     def test_the_audit_log_has_the_changes_and_the_denied_requests_of_the_registry(self):
         self.ann.register("ann-audited-value", '"int"')
         self.ann.ok("POST", "/subjects/ann-audited-value", {"schema": '"int"'})
         self.ann.error("GET", "/subjects/not-audited-value/versions")
         wait_until(lambda: "not-audited-value" in read_log(self.node), "the log lines")
-        self.assertEqual(re.findall(r"registryAction (.*audited.*)", read_log(self.node)), [
-            "principal=User:ann peer=127.0.0.1 action=POST target=/subjects/ann-audited-value/versions outcome=ok",
-            "principal=User:ann peer=127.0.0.1 action=GET target=/subjects/not-audited-value/versions outcome=403"])
+        self.assertEqual(
+            re.findall(r"registryAction (.*audited.*)", read_log(self.node)),
+            [
+                "principal=User:ann peer=127.0.0.1 action=POST target=/subjects/ann-audited-value/versions outcome=ok",
+                "principal=User:ann peer=127.0.0.1 action=GET target=/subjects/not-audited-value/versions outcome=403",
+            ],
+        )
 
     def test_only_the_metrics_listener_serves_names(self):
-        self.cluster.tool("configs", "--alter", "--entity-type", "users", "--entity-name", "node", "--add-config",
-                          "request_percentage=10000", **ADMIN)
+        self.cluster.tool(
+            "configs",
+            "--alter",
+            "--entity-type",
+            "users",
+            "--entity-name",
+            "node",
+            "--add-config",
+            "request_percentage=10000",
+            **ADMIN,
+        )
         self.cluster.tool("topics", "--create", "--topic", "payroll", **ADMIN)
         self.cluster.tool("console-producer", "--topic", "payroll", input="a\n", **ADMIN)
-        self.cluster.tool("console-consumer", "--topic", "payroll", "--group", "auditors", "--from-beginning",
-                          "--max-messages", "1", **ADMIN)
+        self.cluster.tool(
+            "console-consumer",
+            "--topic",
+            "payroll",
+            "--group",
+            "auditors",
+            "--from-beginning",
+            "--max-messages",
+            "1",
+            **ADMIN,
+        )
         names = ['"payroll"', '"auditors"', 'user="node"']
         wait_until(lambda: all(name in send(self.metrics_port, "GET", "/metrics")[2] for name in names), "the series")
         connection = http.client.HTTPConnection("127.0.0.1", self.cluster.http_port(1), timeout=LIMIT)
@@ -165,45 +235,83 @@ class WithAuthentication(unittest.TestCase):
         self.assertEqual([send(self.metrics_port, "GET", path)[0] for path in ("/ready", "/api/session")], [200, 404])
 
     def test_no_response_log_line_or_metric_of_the_node_contains_a_password(self):
-        self.cluster.tool("configs", "--alter", "--entity-type", "broker-loggers", "--entity-name", "1", "--add-config",
-                          "root=DEBUG", **ADMIN)
-        self.addCleanup(self.cluster.tool, "configs", "--alter", "--entity-type", "broker-loggers", "--entity-name", "1",
-                        "--add-config", "root=INFO", **ADMIN)
+        self.cluster.tool(
+            "configs",
+            "--alter",
+            "--entity-type",
+            "broker-loggers",
+            "--entity-name",
+            "1",
+            "--add-config",
+            "root=DEBUG",
+            **ADMIN,
+        )
+        self.addCleanup(
+            self.cluster.tool,
+            "configs",
+            "--alter",
+            "--entity-type",
+            "broker-loggers",
+            "--entity-name",
+            "1",
+            "--add-config",
+            "root=INFO",
+            **ADMIN,
+        )
         users = [":".join(NODE), "ann:guessed-secret"]
         texts = [send(self.admin.port, "PUT", "/config/logged", {}, user, source="127.0.0.4")[2] for user in users]
-        texts += [self.cluster.tool("configs", "--describe", "--broker", "1", "--all", **ADMIN).stdout,
-                  send(self.metrics_port, "GET", "/metrics")[2]]
+        texts += [
+            self.cluster.tool("configs", "--describe", "--broker", "1", "--all", **ADMIN).stdout,
+            send(self.metrics_port, "GET", "/metrics")[2],
+        ]
         wait_until(lambda: "registryLoginFailed user=ann peer=127.0.0.4" in read_log(self.node), "the log line")
-        secrets = [NODE[1], "guessed-secret", *PASSWORDS.values(), *(base64.b64encode(user.encode()).decode() for user in users)]
+        secrets = [
+            NODE[1],
+            "guessed-secret",
+            *PASSWORDS.values(),
+            *(base64.b64encode(user.encode()).decode() for user in users),
+        ]
         self.assertEqual([secret for secret in secrets for text in [*texts, read_log(self.node)] if secret in text], [])
 
     def test_a_context_is_hidden_unless_the_user_may_describe_one_of_its_subjects(self):
         self.admin.register(":.merger:s", '"int"')
         self.ann.register(":.ann:s", '"int"')
-        self.assertEqual((self.ann.ok("GET", "/contexts"), self.admin.ok("GET", "/contexts")),
-                         ([".", ".ann"], [".", ".ann", ".merger"]))
+        self.assertEqual(
+            (self.ann.ok("GET", "/contexts"), self.admin.ok("GET", "/contexts")),
+            ([".", ".ann"], [".", ".ann", ".merger"]),
+        )
         for path in "/contexts/.merger/config", "/config/:.merger:", "/mode/:.merger:", "/contexts/.absent/mode":
             self.assertEqual(self.ann.error("GET", path), 40301, path)
         self.ann.ok("GET", "/config")
         self.ann.ok("GET", "/contexts/.ann/config")
 
     def test_a_referenced_schema_is_hidden_from_a_user_who_may_not_describe_it(self):
-        outer = self.admin.ok("POST", "/subjects/ann-outer-value/versions", self.refer("Outer", "secret-value", "Secret"))
+        outer = self.admin.ok(
+            "POST", "/subjects/ann-outer-value/versions", self.refer("Outer", "secret-value", "Secret")
+        )
         self.assertIn("salary", self.admin.ok("GET", f"/schemas/ids/{outer['id']}?format=resolved")["schema"])
         self.ann.ok("GET", f"/schemas/ids/{outer['id']}")
         indirect = self.refer("Indirect", "ann-outer-value", "Outer")
         other = {"schema": record_schema("Outer", {"name": "inner", "type": json.loads(record_schema("Secret", "b"))})}
-        reads = [f"/schemas/ids/{outer['id']}", f"/schemas/ids/{outer['id']}/schema", f"/schemas/guids/{outer['guid']}",
-                 "/subjects/ann-outer-value/versions/1", "/subjects/ann-outer-value/versions/1/schema"]
+        reads = [
+            f"/schemas/ids/{outer['id']}",
+            f"/schemas/ids/{outer['id']}/schema",
+            f"/schemas/guids/{outer['guid']}",
+            "/subjects/ann-outer-value/versions/1",
+            "/subjects/ann-outer-value/versions/1/schema",
+        ]
         for request in [("GET", path + "?format=resolved") for path in reads] + [
-                ("POST", "/subjects/ann-indirect-value/versions?format=resolved", indirect),
-                ("POST", "/subjects/ann-outer-value/versions", other),
-                ("POST", "/compatibility/subjects/ann-outer-value/versions/1?verbose=true", other)]:
+            ("POST", "/subjects/ann-indirect-value/versions?format=resolved", indirect),
+            ("POST", "/subjects/ann-outer-value/versions", other),
+            ("POST", "/compatibility/subjects/ann-outer-value/versions/1?verbose=true", other),
+        ]:
             self.assertEqual(self.ann.error(*request), 40301, request)
 
     def test_the_referrers_and_the_guid_of_a_hidden_schema_are_not_revealed(self):
         self.ann.register("ann-shared-value", record_schema("Shared"))
-        hidden = self.admin.ok("POST", "/subjects/hidden-value/versions", self.refer("Hidden", "ann-shared-value", "Shared"))
+        hidden = self.admin.ok(
+            "POST", "/subjects/hidden-value/versions", self.refer("Hidden", "ann-shared-value", "Shared")
+        )
         path = "/subjects/ann-shared-value/versions/1/referencedby"
         self.assertEqual((self.ann.ok("GET", path), self.admin.ok("GET", path)), ([], [hidden["id"]]))
         self.assertEqual(self.ann.error("GET", f"/schemas/guids/{hidden['guid']}"), 40403)
@@ -226,19 +334,29 @@ class WithAuthentication(unittest.TestCase):
 
         def counts():
             found = {}
-            for name, repeated in re.findall(r'accessDenied principal=User:bob host=127.0.0.1 operation=create '
-                                             r'resource="topic (denied-\w+)" request=CreateTopics(?: repeated=(\d+))?',
-                                             read_log(self.node)):
+            for name, repeated in re.findall(
+                r"accessDenied principal=User:bob host=127.0.0.1 operation=create "
+                r'resource="topic (denied-\w+)" request=CreateTopics(?: repeated=(\d+))?',
+                read_log(self.node),
+            ):
                 found[name] = found.get(name, 0) + int(repeated or 1)
             return found
-        wait_until(lambda: counts() == {**{f"denied-{number}": 1 for number in range(5)}, "denied-again": 25}, "the log lines")
+
+        wait_until(
+            lambda: counts() == {**{f"denied-{number}": 1 for number in range(5)}, "denied-again": 25}, "the log lines"
+        )
 
 
 class ConnectWithSecrets(unittest.TestCase):
     # A parser may quote a whole value, one element of a list, or a value in another case.
-    SECRETS = {"APP_PLAIN": "Plant3dPlain", "APP_LIST": "plant3dfirst,plant3dsecond", "APP_PATTERN": "plant3dopen(",
-               "APP_URL": "jdbc:postgresql://plant3duser:plant3dword@127.0.0.1:1/plant3dbase", "APP_PAIR": "plant3dkey:plant3dtype",
-               "ADMIN_APP_KEY": "plant3dadmin"}
+    SECRETS = {
+        "APP_PLAIN": "Plant3dPlain",
+        "APP_LIST": "plant3dfirst,plant3dsecond",
+        "APP_PATTERN": "plant3dopen(",
+        "APP_URL": "jdbc:postgresql://plant3duser:plant3dword@127.0.0.1:1/plant3dbase",
+        "APP_PAIR": "plant3dkey:plant3dtype",
+        "ADMIN_APP_KEY": "plant3dadmin",
+    }
 
     @classmethod
     def setUpClass(cls):
@@ -248,9 +366,15 @@ class ConnectWithSecrets(unittest.TestCase):
         with open(users, "w") as file:
             file.write("ann=plant3dlogin\nbob=plant3dother\n")
         cls.worker = StandaloneWorker(
-            cls.cluster, cls.directory, cls.cluster.port_base + 60, file_connector_directories=cls.directory,
-            rest_basic_auth_file=users, config_providers="env", config_providers_env_param_allowlist_pattern="APP_.*",
-            config_providers_env_class="org.apache.kafka.common.config.provider.EnvVarConfigProvider")
+            cls.cluster,
+            cls.directory,
+            cls.cluster.port_base + 60,
+            file_connector_directories=cls.directory,
+            rest_basic_auth_file=users,
+            config_providers="env",
+            config_providers_env_param_allowlist_pattern="APP_.*",
+            config_providers_env_class="org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+        )
         cls.worker.command = ["env", *(f"{name}={value}" for name, value in cls.SECRETS.items()), *cls.worker.command]
         cls.worker.headers["Authorization"] = "Basic " + base64.b64encode(b"ann:plant3dlogin").decode()
         cls.addClassCleanup(cls.worker.kill)
@@ -272,26 +396,53 @@ class ConnectWithSecrets(unittest.TestCase):
         variables = [f"${{env:{name}}}" for name in self.SECRETS]
         plugins = json.loads(self.request("GET", "/connector-plugins?connectorsOnly=false")[1])
         for plugin in plugins:
-            names = [entry["name"] for entry in json.loads(self.request("GET", f"/connector-plugins/{plugin['class']}/config")[1])]
+            names = [
+                entry["name"]
+                for entry in json.loads(self.request("GET", f"/connector-plugins/{plugin['class']}/config")[1])
+            ]
             base, prefix = {
-                "transformation": ({**self.sink, "transforms": "a", "transforms.a.type": plugin["class"]}, "transforms.a."),
+                "transformation": (
+                    {**self.sink, "transforms": "a", "transforms.a.type": plugin["class"]},
+                    "transforms.a.",
+                ),
                 "predicate": ({**self.sink, "predicates": "a", "predicates.a.type": plugin["class"]}, "predicates.a."),
                 "converter": ({**self.sink, "value.converter": plugin["class"]}, "value.converter."),
                 "header_converter": ({**self.sink, "header.converter": plugin["class"]}, "header.converter."),
             }.get(plugin["type"], ({"connector.class": plugin["class"]}, ""))
             for variable in variables:
                 self.validate({**base, **{prefix + name: variable for name in names if name != "connector.class"}})
-        for name in ("transforms", "predicates", "key.converter", "tasks.max", "topics.regex", "errors.tolerance", "file", "topics",
-                     "consumer.override.bootstrap.servers", "consumer.override.security.protocol",
-                     "consumer.override.sasl.jaas.config", "errors.deadletterqueue.topic.name"):
+        for name in (
+            "transforms",
+            "predicates",
+            "key.converter",
+            "tasks.max",
+            "topics.regex",
+            "errors.tolerance",
+            "file",
+            "topics",
+            "consumer.override.bootstrap.servers",
+            "consumer.override.security.protocol",
+            "consumer.override.sasl.jaas.config",
+            "errors.deadletterqueue.topic.name",
+        ):
             for variable in variables:
                 config = {**self.sink, name: variable}
                 self.validate(config)
                 self.request("POST", "/dry-run", {"config": config, "record": {"value": "YQ==", "encoding": "base64"}})
                 self.request("PUT", f"/connectors/{name}-{variables.index(variable)}/config", config)
-        self.request("PUT", "/connectors/source/config", {
-            "connector.class": "JdbcSourceConnector", "connection.url": "${env:APP_URL}", "mode": "bulk", "topic.prefix": "p"})
-        wait_until(lambda: "UNASSIGNED" not in self.request("GET", "/connectors?expand=status&expand=info")[1], "the tasks")
+        self.request(
+            "PUT",
+            "/connectors/source/config",
+            {
+                "connector.class": "JdbcSourceConnector",
+                "connection.url": "${env:APP_URL}",
+                "mode": "bulk",
+                "topic.prefix": "p",
+            },
+        )
+        wait_until(
+            lambda: "UNASSIGNED" not in self.request("GET", "/connectors?expand=status&expand=info")[1], "the tasks"
+        )
         for name in json.loads(self.request("GET", "/connectors")[1]):
             for resource in "config", "status", "tasks", "topics":
                 self.request("GET", f"/connectors/{name}/{resource}")
@@ -301,13 +452,17 @@ class ConnectWithSecrets(unittest.TestCase):
         self.assertEqual(re.findall(r"(?i).*plant3d.*", self.worker.log()), [])
 
     def test_the_allowlist_must_match_the_whole_name_of_a_variable(self):
-        counts = [json.loads(self.validate({**self.sink, "consumer.override.client.id": f"${{env:{name}}}"}))["error_count"]
-                  for name in ("APP_PLAIN", "ADMIN_APP_KEY")]
+        counts = [
+            json.loads(self.validate({**self.sink, "consumer.override.client.id": f"${{env:{name}}}"}))["error_count"]
+            for name in ("APP_PLAIN", "ADMIN_APP_KEY")
+        ]
         self.assertEqual(counts, [0, 1])
 
     def test_guessing_stops_after_ten_passwords_and_the_metrics_need_credentials(self):
-        responses = [send(self.worker.port, "GET", "/metrics", user=f"bob:{password}", source="127.0.0.2")
-                     for password in [*range(11), "plant3dother"]]
+        responses = [
+            send(self.worker.port, "GET", "/metrics", user=f"bob:{password}", source="127.0.0.2")
+            for password in [*range(11), "plant3dother"]
+        ]
         self.assertEqual([response[0] for response in responses], [401] * 10 + [429] * 2)
         self.assertIn(int(responses[-1][1]["Retry-After"]), range(1, 61))
         self.assertEqual(send(self.worker.port, "GET", "/metrics")[0], 401)
@@ -316,9 +471,13 @@ class ConnectWithSecrets(unittest.TestCase):
         self.request("POST", "/connectors", {"name": "audited", "config": self.sink})
         self.request("DELETE", "/connectors/audited")
         wait_until(lambda: "action=DELETE target=/connectors/audited" in self.worker.log(), "the log line")
-        self.assertEqual(re.findall(r"connectAction (.*audited.*)", self.worker.log()), [
-            "principal=User:ann peer=127.0.0.1 action=POST target=/connectors outcome=ok created=/connectors/audited",
-            "principal=User:ann peer=127.0.0.1 action=DELETE target=/connectors/audited outcome=ok"])
+        self.assertEqual(
+            re.findall(r"connectAction (.*audited.*)", self.worker.log()),
+            [
+                "principal=User:ann peer=127.0.0.1 action=POST target=/connectors outcome=ok created=/connectors/audited",
+                "principal=User:ann peer=127.0.0.1 action=DELETE target=/connectors/audited outcome=ok",
+            ],
+        )
 
 
 if __name__ == "__main__":

@@ -20,8 +20,14 @@ OK = (200, {}, b"")
 
 class HTTPSink(SinkTestCase):
     def config(self, name, url, **settings):
-        return {"connector.class": "io.confluent.connect.http.HttpSinkConnector", "topics": name, **STRINGS,
-                "http.api.url": url, "retry.backoff.ms": "20", **dotted(settings)}
+        return {
+            "connector.class": "io.confluent.connect.http.HttpSinkConnector",
+            "topics": name,
+            **STRINGS,
+            "http.api.url": url,
+            "retry.backoff.ms": "20",
+            **dotted(settings),
+        }
 
     def sink(self, name, url, **settings):
         self.create(name, self.config(name, url, **settings))
@@ -39,12 +45,25 @@ class HTTPSink(SinkTestCase):
     def test_requests_have_the_configured_url_headers_and_framing(self):
         endpoint = self.endpoint(lambda _: OK)
         self.produce("framing", ["a", "b", None], key="x/y z")
-        self.sink("framing", endpoint.url + "/${topic}/${key}", request_method="put", headers="X-A: 1:2|X-B:3",
-                  auth_type="BASIC", connection_user="u", connection_password="p", batch_max_size=9, batch_prefix="<",
-                  batch_separator=";", batch_suffix=">", behavior_on_null_values="delete")
+        self.sink(
+            "framing",
+            endpoint.url + "/${topic}/${key}",
+            request_method="put",
+            headers="X-A: 1:2|X-B:3",
+            auth_type="BASIC",
+            connection_user="u",
+            connection_password="p",
+            batch_max_size=9,
+            batch_prefix="<",
+            batch_separator=";",
+            batch_suffix=">",
+            behavior_on_null_values="delete",
+        )
         self.wait_for_commit("framing", 3)
-        self.assertEqual([(request.command, request.path, request.body) for request in endpoint.requests],
-                         [("PUT", "/framing/x%2Fy%20z", b"<a;b>"), ("DELETE", "/framing/x%2Fy%20z", b"")])
+        self.assertEqual(
+            [(request.command, request.path, request.body) for request in endpoint.requests],
+            [("PUT", "/framing/x%2Fy%20z", b"<a;b>"), ("DELETE", "/framing/x%2Fy%20z", b"")],
+        )
         headers = endpoint.requests[0].headers
         self.assertEqual([headers[name] for name in ("X-A", "X-B", "Authorization")], ["1:2", "3", "Basic dTpw"])
 
@@ -63,8 +82,14 @@ class HTTPSink(SinkTestCase):
     def test_an_unavailable_endpoint_and_wrong_credentials_fail_the_task_despite_a_dead_letter_topic(self):
         self.produce("unavailable", ["a"])
         for name, response, text in (("closed", None, "2 retries"), ("denied", (401, {}, b""), "credentials")):
-            self.sink(name, self.endpoint(lambda _, response=response: response).url + "/?token=hush", max_retries=2,
-                      topics="unavailable", errors_deadletterqueue_topic_name="unused", **DEAD_LETTERS)
+            self.sink(
+                name,
+                self.endpoint(lambda _, response=response: response).url + "/?token=hush",
+                max_retries=2,
+                topics="unavailable",
+                errors_deadletterqueue_topic_name="unused",
+                **DEAD_LETTERS,
+            )
             self.assertIn(text, self.failure(name))
             self.assertEqual(self.worker.offset(name).get("kafka_offset", 0), 0)
         self.assertNotIn("hush", self.worker.log())
@@ -92,6 +117,7 @@ class HTTPSink(SinkTestCase):
                 while request.body != b"stalled":
                     request.wfile.write(b"X: " + b"x" * 8000 + b"\r\n")
                 release.wait()
+
         endpoint = self.endpoint(respond)
         self.produce("bodies", ["huge", "endless", "stalled"])
         self.sink("bodies", endpoint.url, http_request_timeout_ms=5000)
@@ -109,19 +135,28 @@ class HTTPSink(SinkTestCase):
 
     def test_retry_after_may_be_a_date_and_may_exceed_the_backoff_limit(self):
         self.produce("throttled", ["a"])
-        for name, value, delay in (("seconds", "120", "120000"), ("limit", "99999999", "3600000"),
-                                   ("date", email.utils.formatdate(time.time() + 1999, usegmt=True), r"1\d{6}")):
+        for name, value, delay in (
+            ("seconds", "120", "120000"),
+            ("limit", "99999999", "3600000"),
+            ("date", email.utils.formatdate(time.time() + 1999, usegmt=True), r"1\d{6}"),
+        ):
             endpoint = self.endpoint(lambda _, value=value: (429, {"Retry-After": value}, b""))
             self.sink(name, endpoint.url, topics="throttled")
-            eventually(lambda: "HTTP 429" in json.dumps(self.worker.request("GET", f"/connectors/{name}/status")),
-                       "the cause in the status")
+            eventually(
+                lambda: "HTTP 429" in json.dumps(self.worker.request("GET", f"/connectors/{name}/status")),
+                "the cause in the status",
+            )
             eventually(lambda: re.search(rf"sinkRetry.* delayMs={delay} ", self.worker.log()), self.worker.log)
 
     def test_a_redirect_fails_the_task_and_its_target_receives_nothing(self):
         other = self.endpoint(lambda _: OK)
         self.produce("redirected", ["a"])
-        self.sink("redirected", self.endpoint(lambda _: (307, {"Location": other.url}, b"")).url,
-                  headers="X-Api-Key:hush", behavior_on_error="ignore")
+        self.sink(
+            "redirected",
+            self.endpoint(lambda _: (307, {"Location": other.url}, b"")).url,
+            headers="X-Api-Key:hush",
+            behavior_on_error="ignore",
+        )
         self.assertRegex(self.failure("redirected"), "HTTP 307.*Set http.api.url to the final URL")
         self.assertEqual(other.requests, [])
 
@@ -130,17 +165,29 @@ class HTTPSink(SinkTestCase):
         rejected = [(b"", None), (b"..", "a"), (b"/" * 500_000, "b")]
         for key, value in *rejected, (b"k", None), (b"", "c"):
             self.produce("keys", [value], key=key)
-        self.sink("keys", endpoint.url + "/items/${key}", behavior_on_null_values="delete", max_retries=0,
-                  errors_deadletterqueue_topic_name="dead-keys", **DEAD_LETTERS)
+        self.sink(
+            "keys",
+            endpoint.url + "/items/${key}",
+            behavior_on_null_values="delete",
+            max_retries=0,
+            errors_deadletterqueue_topic_name="dead-keys",
+            **DEAD_LETTERS,
+        )
         self.wait_for_commit("keys", 5)
-        self.assertEqual([(request.command, request.path) for request in endpoint.requests],
-                         [("DELETE", "/items/k"), ("POST", "/items/")])
+        self.assertEqual(
+            [(request.command, request.path) for request in endpoint.requests],
+            [("DELETE", "/items/k"), ("POST", "/items/")],
+        )
         self.assertEqual([len(record.key()) for record in self.reader.read("dead-keys")], [0, 2, 500_000])
 
     def test_fetch_limits_of_zero_do_not_stall_the_task(self):
         self.produce("zero", ["a", "b"])
-        self.sink("zero", self.endpoint(lambda _: OK).url, consumer_override_fetch_max_bytes=0,
-                  consumer_override_max_partition_fetch_bytes=0)
+        self.sink(
+            "zero",
+            self.endpoint(lambda _: OK).url,
+            consumer_override_fetch_max_bytes=0,
+            consumer_override_max_partition_fetch_bytes=0,
+        )
         self.wait_for_commit("zero", 2)
 
     def test_records_that_kafka_deleted_before_the_task_consumed_them_are_reported(self):
@@ -179,8 +226,10 @@ class HTTPSink(SinkTestCase):
         self.assert_rejected(self.config("t", "http://host", auth_type="OAUTH2"), "auth.type")
         for name in "regex_patterns", "batch_key_pattern", "http_proxy_host":
             self.assert_rejected(self.config("t", "http://host", **{name: "x"}), "not supported")
-        self.assert_rejected(self.config("t", "http://host", behavior_on_error="ignore", reporter_error_topic_name="e"),
-                             "errors.deadletterqueue.topic.name")
+        self.assert_rejected(
+            self.config("t", "http://host", behavior_on_error="ignore", reporter_error_topic_name="e"),
+            "errors.deadletterqueue.topic.name",
+        )
 
     def test_malformed_settings_are_rejected(self):
         self.assert_rejected(self.config("t", "file:///etc/passwd"), "http.api.url")
@@ -213,12 +262,14 @@ class FileConnectors(SinkTestCase):
         self.create("lines", self.source("lines"))
         self.append("lines", b"\nlast\n")
         self.append("copy", b"existing\n")
-        self.create("copy", {"connector.class": "FileStreamSink", "file": f"{self.files}/copy", "topics": "lines",
-                             **STRINGS})
+        self.create(
+            "copy", {"connector.class": "FileStreamSink", "file": f"{self.files}/copy", "topics": "lines", **STRINGS}
+        )
         self.wait_for_commit("copy", 6)
         with open(f"{self.files}/copy", "rb") as file:
-            self.assertEqual(file.read().split(b"\n"),
-                             [b"existing", "é".encode(), b"", b"crlf", long_line, b"partial", b"last", b""])
+            self.assertEqual(
+                file.read().split(b"\n"), [b"existing", "é".encode(), b"", b"crlf", long_line, b"partial", b"last", b""]
+            )
 
     def test_a_truncated_file_and_an_endless_line_fail_the_task(self):
         self.append("truncated", b"one\n")
@@ -238,8 +289,9 @@ class FileConnectors(SinkTestCase):
         names = ["/../offsets", "-sibling/a", "/link", "/dangling", "/pipe", "/", "/a\0b"]
         for path in ["/etc/passwd", *(self.files + name for name in names)]:
             self.assert_rejected(self.source("t", path), "file.connector.directories")
-            self.assert_rejected({"connector.class": "FileStreamSink", "file": path, "topics": "t"},
-                                 "file.connector.directories")
+            self.assert_rejected(
+                {"connector.class": "FileStreamSink", "file": path, "topics": "t"}, "file.connector.directories"
+            )
 
     def test_a_link_that_appears_after_validation_is_not_followed(self):
         self.create("late", self.source("late"))

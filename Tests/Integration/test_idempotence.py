@@ -44,9 +44,13 @@ class Idempotence(unittest.TestCase):
         """Returns whether the node accepts a record from a non-idempotent producer."""
         # Store a Boolean. Comparing this client's error object with None by `==` leaves a pending exception.
         outcome = []
-        producer = Producer({
-            "bootstrap.servers": f"127.0.0.1:{self.cluster.port(node.number)}", "acks": "all",
-            "message.timeout.ms": 1000})
+        producer = Producer(
+            {
+                "bootstrap.servers": f"127.0.0.1:{self.cluster.port(node.number)}",
+                "acks": "all",
+                "message.timeout.ms": 1000,
+            }
+        )
         producer.produce(topic, b"other", on_delivery=lambda error, _: outcome.append(error is None))
         producer.flush(5)
         return outcome == [True]
@@ -61,19 +65,35 @@ class Idempotence(unittest.TestCase):
         dying, sleeping = (self.cluster.nodes[n] for n in (1, 2, 3) if n != leader.number)
         away = self.cluster.nodes[4]
         for topic, replicas in (
-                ("waiting", (leader, sleeping)), ("refused", (leader, away)), ("bystander", (dying, leader, sleeping))):
-            run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", topic,
-                "--replica-assignment", ":".join(str(node.number) for node in replicas))
+            ("waiting", (leader, sleeping)),
+            ("refused", (leader, away)),
+            ("bystander", (dying, leader, sleeping)),
+        ):
+            run(
+                "topics",
+                "--bootstrap-server",
+                self.cluster.bootstrap,
+                "--create",
+                "--topic",
+                topic,
+                "--replica-assignment",
+                ":".join(str(node.number) for node in replicas),
+            )
         failed = []
 
         def delivered(error, message):
             if error is not None:
                 failed.append((message.topic(), message.value(), str(error)))
 
-        producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "linger.ms": 0,
-            # The backoff is long enough for any renumbering to happen before the retry.
-            "retry.backoff.ms": 1000})
+        producer = Producer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "enable.idempotence": True,
+                "linger.ms": 0,
+                # The backoff is long enough for any renumbering to happen before the retry.
+                "retry.backoff.ms": 1000,
+            }
+        )
 
         def send(topic, value):
             producer.produce(topic, value, on_delivery=delivered)

@@ -23,12 +23,18 @@ class IdleFollowers(unittest.TestCase):
 
     def total(self, pattern):
         """Returns the sum, over all nodes, of the metric series whose line starts with `pattern`."""
-        return sum(float(line.split()[-1]) for node in self.cluster.nodes.values()
-                   for line in node.metrics().splitlines() if re.match(pattern, line))
+        return sum(
+            float(line.split()[-1])
+            for node in self.cluster.nodes.values()
+            for line in node.metrics().splitlines()
+            if re.match(pattern, line)
+        )
 
     def counts(self):
-        return (self.total("martlet_fetch_partitions_read_total"),
-                self.total(r'kafka_network_requestmetrics_requests_total\{.*request="(?i:fetch)"'))
+        return (
+            self.total("martlet_fetch_partitions_read_total"),
+            self.total(r'kafka_network_requestmetrics_requests_total\{.*request="(?i:fetch)"'),
+        )
 
     def wait_for(self, condition, what):
         deadline = time.monotonic() + 60
@@ -55,15 +61,13 @@ class IdleFollowers(unittest.TestCase):
             producer.produce("many", b"%d" % number, partition=7)
             self.assertEqual(producer.flush(15), 0)
             self.assertLess(time.monotonic() - began, 10)
-        self.assertEqual([value for _, value in read_all(self.cluster.bootstrap, "many", 7)],
-                         [b"0", b"1", b"2"])
+        self.assertEqual([value for _, value in read_all(self.cluster.bootstrap, "many", 7)], [b"0", b"1", b"2"])
         # DeleteRecords completes only when all followers have the new log start offset.
         began = time.monotonic()
         path = os.path.join(self.cluster.directory, "offsets.json")
         with open(path, "w") as file:
             file.write('{"partitions": [{"topic": "many", "partition": 7, "offset": 2}], "version": 1}')
-        response = run("delete-records", "--bootstrap-server", self.cluster.bootstrap,
-                     "--offset-json-file", path)
+        response = run("delete-records", "--bootstrap-server", self.cluster.bootstrap, "--offset-json-file", path)
         self.assertIn("low_watermark: 2", response.stdout)
         self.assertLess(time.monotonic() - began, 10)
         self.wait_for(lambda: self.partitions_read_per_fetch(60) < 1, "fetches do not become idle again")

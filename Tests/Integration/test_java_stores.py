@@ -16,8 +16,12 @@ PROGRAM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "ChangeKeyPas
 
 
 def keytool(*arguments):
-    subprocess.run(["keytool", "-J-XX:TieredStopAtLevel=1", "-J-Xmx64m", "-noprompt", *arguments], check=True,
-                   capture_output=True, timeout=120)
+    subprocess.run(
+        ["keytool", "-J-XX:TieredStopAtLevel=1", "-J-Xmx64m", "-noprompt", *arguments],
+        check=True,
+        capture_output=True,
+        timeout=120,
+    )
 
 
 @unittest.skipUnless(shutil.which("keytool"), "keytool is not installed")
@@ -29,29 +33,73 @@ class JavaStores(unittest.TestCase):
         """Writes a store with the key of `name` and the certificate of the authority."""
         certificates = cls.certificates
         source = certificates.path("source.p12")
-        certificates.openssl("pkcs12", "-export", "-in", certificates.path(f"{name}.pem"), "-name", "own",
-                             "-certfile", certificates.authority, "-passout", "pass:secret", "-out", source)
-        keytool("-importkeystore", "-srckeystore", source, "-srcstorepass", "secret", "-srcalias", "own",
-                "-destkeystore", path, "-deststoretype", kind, "-deststorepass", STORE_PASSWORD,
-                "-destkeypass", STORE_PASSWORD if kind == "PKCS12" else KEY_PASSWORD)
-        keytool("-importcert", "-alias", "ca", "-file", certificates.authority, "-keystore", path, "-storetype", kind,
-                "-storepass", STORE_PASSWORD)
+        certificates.openssl(
+            "pkcs12",
+            "-export",
+            "-in",
+            certificates.path(f"{name}.pem"),
+            "-name",
+            "own",
+            "-certfile",
+            certificates.authority,
+            "-passout",
+            "pass:secret",
+            "-out",
+            source,
+        )
+        keytool(
+            "-importkeystore",
+            "-srckeystore",
+            source,
+            "-srcstorepass",
+            "secret",
+            "-srcalias",
+            "own",
+            "-destkeystore",
+            path,
+            "-deststoretype",
+            kind,
+            "-deststorepass",
+            STORE_PASSWORD,
+            "-destkeypass",
+            STORE_PASSWORD if kind == "PKCS12" else KEY_PASSWORD,
+        )
+        keytool(
+            "-importcert",
+            "-alias",
+            "ca",
+            "-file",
+            certificates.authority,
+            "-keystore",
+            path,
+            "-storetype",
+            kind,
+            "-storepass",
+            STORE_PASSWORD,
+        )
         return path
 
     @classmethod
     def settings(cls, path, kind="JKS"):
         return {
-            "ssl.keystore.type": kind, "ssl.keystore.location": path, "ssl.keystore.password": STORE_PASSWORD,
-            "ssl.key.password": KEY_PASSWORD, "ssl.truststore.type": kind, "ssl.truststore.location": path}
+            "ssl.keystore.type": kind,
+            "ssl.keystore.location": path,
+            "ssl.keystore.password": STORE_PASSWORD,
+            "ssl.key.password": KEY_PASSWORD,
+            "ssl.truststore.type": kind,
+            "ssl.truststore.location": path,
+        }
 
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(1)
         cls.addClassCleanup(cls.cluster.stop)
         cls.certificates = encrypt(
-            cls.cluster, ssl_principal_mapping_rules="RULE:^CN=(?!node)(?<user>[^,]+).*$/${user}/U,DEFAULT",
+            cls.cluster,
+            ssl_principal_mapping_rules="RULE:^CN=(?!node)(?<user>[^,]+).*$/${user}/U,DEFAULT",
             authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            super_users="User:ADMIN;User:CN=node-1,O=Example")
+            super_users="User:ADMIN;User:CN=node-1,O=Example",
+        )
         cls.jks = cls.store("node-1", "JKS", cls.certificates.path("node.jks"))
         cls.cluster.nodes[1].write_config(**cls.settings(cls.jks))
         cls.cluster.start(120)
@@ -59,7 +107,8 @@ class JavaStores(unittest.TestCase):
     def tool(self, name, *arguments, settings):
         path = self.certificates.properties(**settings)
         return run(
-            name, "--bootstrap-server", self.cluster.bootstrap, "--command-config", path, *arguments, check=False)
+            name, "--bootstrap-server", self.cluster.bootstrap, "--command-config", path, *arguments, check=False
+        )
 
     def error(self, **changes):
         done = self.tool("topics", "--list", settings=self.settings(self.jks) | changes)
@@ -83,8 +132,11 @@ class JavaStores(unittest.TestCase):
     @unittest.skipUnless(shutil.which("javac"), "the JDK is not installed")
     def test_pkcs12_key_with_its_own_password_is_decrypted(self):
         path = self.store("admin", "PKCS12", self.certificates.path("admin.p12"))
-        subprocess.run(["java", "-XX:TieredStopAtLevel=1", "-Xmx128m", PROGRAM, path, STORE_PASSWORD, KEY_PASSWORD],
-                       check=True, timeout=120)
+        subprocess.run(
+            ["java", "-XX:TieredStopAtLevel=1", "-Xmx128m", PROGRAM, path, STORE_PASSWORD, KEY_PASSWORD],
+            check=True,
+            timeout=120,
+        )
         settings = self.settings(path, "PKCS12") | {"ssl.truststore.password": STORE_PASSWORD}
         done = self.tool("topics", "--list", settings=settings)
         self.assertEqual(done.returncode, 0, done.stderr)
@@ -100,7 +152,7 @@ class JavaStores(unittest.TestCase):
         with open(self.jks, "rb") as file:
             whole = file.read()
         path = self.certificates.path("corrupt.jks")
-        flipped = [whole[:at] + bytes([whole[at] ^ 0xFF]) + whole[at + 1:] for at in (7, 8, 15, 16, 31, 200, 900)]
+        flipped = [whole[:at] + bytes([whole[at] ^ 0xFF]) + whole[at + 1 :] for at in (7, 8, 15, 16, 31, 200, 900)]
         for data in [whole[:length] for length in (4, 12, 40, 500, len(whole) - 1)] + flipped:
             with open(path, "wb") as file:
                 file.write(data)
@@ -110,16 +162,48 @@ class JavaStores(unittest.TestCase):
         before = self.served_certificate()
         self.certificates.make("node-1")
         path = self.store("node-1", "JKS", self.certificates.path("renewed.jks"))
-        keytool("-changealias", "-alias", "own", "-destalias", "first", "-keystore", path,
-                "-storepass", STORE_PASSWORD, "-keypass", KEY_PASSWORD)
+        keytool(
+            "-changealias",
+            "-alias",
+            "own",
+            "-destalias",
+            "first",
+            "-keystore",
+            path,
+            "-storepass",
+            STORE_PASSWORD,
+            "-keypass",
+            KEY_PASSWORD,
+        )
         self.certificates.make("node-1")
         os.replace(path, path + ".old")
         self.store("node-1", "JKS", path)
-        keytool("-importkeystore", "-srckeystore", path + ".old", "-srcstorepass", STORE_PASSWORD, "-srcalias", "first",
-                "-srckeypass", KEY_PASSWORD, "-destkeystore", path, "-deststorepass", STORE_PASSWORD)
+        keytool(
+            "-importkeystore",
+            "-srckeystore",
+            path + ".old",
+            "-srcstorepass",
+            STORE_PASSWORD,
+            "-srcalias",
+            "first",
+            "-srckeypass",
+            KEY_PASSWORD,
+            "-destkeystore",
+            path,
+            "-deststorepass",
+            STORE_PASSWORD,
+        )
         done = self.tool(
-            "configs", "--alter", "--entity-type", "brokers", "--entity-name", "1", "--add-config",
-            f"listener.name.ssl.ssl.keystore.location={path}", settings=self.settings(self.jks))
+            "configs",
+            "--alter",
+            "--entity-type",
+            "brokers",
+            "--entity-name",
+            "1",
+            "--add-config",
+            f"listener.name.ssl.ssl.keystore.location={path}",
+            settings=self.settings(self.jks),
+        )
         self.assertEqual(done.returncode, 0, done.stderr)
         deadline = time.monotonic() + 60
         while self.served_certificate() == before:

@@ -25,37 +25,64 @@ class Jmx(unittest.TestCase):
         return run("jmx", "--jmx-url", self.url, *arguments, check=check)
 
     def write(self, topic, count):
-        run("verifiable-producer", "--bootstrap-server", self.cluster.bootstrap, "--topic", topic,
-            "--max-messages", str(count))
+        run(
+            "verifiable-producer",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--topic",
+            topic,
+            "--max-messages",
+            str(count),
+        )
 
     def started(self, *arguments):
         process = subprocess.Popen(
-            [BINARY, "jmx", "--jmx-url", self.url, *arguments], text=True, stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE)
+            [BINARY, "jmx", "--jmx-url", self.url, *arguments],
+            text=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+        )
         for cleanup in (process.stderr.close, process.stdout.close, process.wait, process.kill):
             self.addCleanup(cleanup)
         return process
 
     def test_jmx_tool_reports_metrics_under_kafka_mbean_names(self):
         header, values = self.jmx(
-            "--one-time", "--object-name", f"{REPLICAS}*", "--attributes", "Value").stdout.splitlines()
+            "--one-time", "--object-name", f"{REPLICAS}*", "--attributes", "Value"
+        ).stdout.splitlines()
         reported = dict(zip(header.strip('"').split('","'), values.split(",")))
         self.assertGreaterEqual(int(reported[f"{REPLICAS}LeaderCount:Value"]), 3)
         self.assertEqual(reported[f"{REPLICAS}UnderReplicatedPartitions:Value"], "0")
-        lines = self.jmx("--reporting-interval", "-1", "--report-format", "csv", "--date-format", "yyyy",
-                         "--object-name", "kafka.log:type=Log,name=Size,topic=letters,partition=?").stdout.splitlines()
+        lines = self.jmx(
+            "--reporting-interval",
+            "-1",
+            "--report-format",
+            "csv",
+            "--date-format",
+            "yyyy",
+            "--object-name",
+            "kafka.log:type=Log,name=Size,topic=letters,partition=?",
+        ).stdout.splitlines()
         self.assertRegex(lines[0], r'^time,"20\d\d"$')
-        self.assertEqual(lines[1:], [
-            f'kafka.log:type=Log,name=Size,topic=letters,partition={n}:Value,"0"' for n in range(3)])
+        self.assertEqual(
+            lines[1:], [f'kafka.log:type=Log,name=Size,topic=letters,partition={n}:Value,"0"' for n in range(3)]
+        )
 
     def test_jmx_tool_waits_for_an_mbean_and_reports_its_rate(self):
-        process = self.started("--wait", "--object-name", f"{TOPICS},topic=late", "--attributes", "Count,OneMinuteRate",
-                               "--reporting-interval", "100")
+        process = self.started(
+            "--wait",
+            "--object-name",
+            f"{TOPICS},topic=late",
+            "--attributes",
+            "Count,OneMinuteRate",
+            "--reporting-interval",
+            "100",
+        )
         self.cluster.create_topic("late")
         self.write("late", 50)
         self.assertEqual(
-            process.stdout.readline(),
-            f'"time","{TOPICS},topic=late:Count","{TOPICS},topic=late:OneMinuteRate"\n')
+            process.stdout.readline(), f'"time","{TOPICS},topic=late:Count","{TOPICS},topic=late:OneMinuteRate"\n'
+        )
         self.write("late", 50)
         for line in process.stdout:
             _, count, rate = line.split(",")
@@ -65,13 +92,17 @@ class Jmx(unittest.TestCase):
 
     def test_jmx_tool_reports_invalid_arguments_in_a_one_line_error(self):
         for words, output in (
-                (["--object-name", f"{REPLICAS}Nothing"],
-                 f"No matched attributes for the queried objects [{REPLICAS}Nothing]."),
-                (["--jmx-url", f"{self.url}/x"], f"{self.url}/x: the HTTP status is 404"),
-                (["--jmx-url", "service:jmx:rmi:///jndi/rmi://:9999/jmxrmi"], "does not support JMX")):
+            (
+                ["--object-name", f"{REPLICAS}Nothing"],
+                f"No matched attributes for the queried objects [{REPLICAS}Nothing].",
+            ),
+            (["--jmx-url", f"{self.url}/x"], f"{self.url}/x: the HTTP status is 404"),
+            (["--jmx-url", "service:jmx:rmi:///jndi/rmi://:9999/jmxrmi"], "does not support JMX"),
+        ):
             with self.subTest(words):
-                done = run("jmx", "--one-time", *([] if "--jmx-url" in words else ["--jmx-url", self.url]), *words,
-                           check=False)
+                done = run(
+                    "jmx", "--one-time", *([] if "--jmx-url" in words else ["--jmx-url", self.url]), *words, check=False
+                )
                 self.assertEqual((done.returncode, done.stdout, done.stderr.count("\n")), (1, "", 1), done.stderr)
                 self.assertIn(output, done.stderr)
 

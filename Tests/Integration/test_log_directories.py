@@ -125,10 +125,12 @@ class Directories(unittest.TestCase):
             words = line.split()
             if "Partition:" not in words:
                 continue
-            numbers = {
-                key: words[words.index(key) + 1] for key in ("Partition:", "Leader:", "Replicas:", "Isr:")}
+            numbers = {key: words[words.index(key) + 1] for key in ("Partition:", "Leader:", "Replicas:", "Isr:")}
             found[int(numbers["Partition:"])] = (
-                numbers["Leader:"], numbers["Replicas:"], set(numbers["Isr:"].split(",")))
+                numbers["Leader:"],
+                numbers["Replicas:"],
+                set(numbers["Isr:"].split(",")),
+            )
         return found
 
     def alter(self, path, topic, *partitions):
@@ -186,14 +188,13 @@ class Placement(Directories):
         self.begin(1, ["a", "b"])
         self.cluster.create_topic("orders", 2, 1)
         self.cluster.create_topic("others", 2, 1)
-        done = run(
-            "log-dirs", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--topic-list", "orders")
+        done = run("log-dirs", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--topic-list", "orders")
         shown = json.loads(done.stdout.splitlines()[2])["brokers"][0]["logDirs"]
         names = {p["partition"] for directory in shown for p in directory["partitions"]}
         self.assertEqual(names, {"orders-0", "orders-1"})
         wrong = run(
-            "log-dirs", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--broker-list", "1,7",
-            check=False)
+            "log-dirs", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--broker-list", "1,7", check=False
+        )
         self.assertEqual(wrong.returncode, 1)
         self.assertIn("The given brokers do not exist from --broker-list: 7", wrong.stderr)
 
@@ -221,26 +222,31 @@ class Moves(Directories):
         for number, name in wanted.items():
             path = os.path.join(self.node.directory, name)
             self.assertEqual(self.alter(path, "orders", number), {number: 0})
-        self.wait_until("all replicas have moved", lambda: self.places("orders") == {
-            number: {False: name} for number, name in wanted.items()})
+        self.wait_until(
+            "all replicas have moved",
+            lambda: self.places("orders") == {number: {False: name} for number, name in wanted.items()},
+        )
         load.wait_acknowledged(3000)
-        self.wait_until("all replicas are in sync", lambda: all(
-            isr == {"1", "2", "3"} for _, _, isr in self.describe("orders").values()))
+        self.wait_until(
+            "all replicas are in sync",
+            lambda: all(isr == {"1", "2", "3"} for _, _, isr in self.describe("orders").values()),
+        )
         # The controller has recorded the new directories, so a restart finds the replicas there without conflicts.
         self.node.kill()
         self.node.start()
         self.node.wait_ready()
         self.assertEqual(self.places("orders"), {number: {False: name} for number, name in wanted.items()})
-        self.wait_until("all replicas are in sync", lambda: all(
-            isr == {"1", "2", "3"} for _, _, isr in self.describe("orders").values()))
+        self.wait_until(
+            "all replicas are in sync",
+            lambda: all(isr == {"1", "2", "3"} for _, _, isr in self.describe("orders").values()),
+        )
         load.stop()
         check(self.cluster.bootstrap, [load])
 
     def test_log_directory_move_resumes_after_the_broker_is_killed(self):
         self.begin(1, ["a", "b"], replica_alter_log_dirs_io_max_bytes_per_second=2_000_000)
         self.cluster.create_topic("orders", 1, 1, segment_bytes=1 << 20, max_message_bytes=2_000_000)
-        producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "acks": "all", "enable.idempotence": True})
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "acks": "all", "enable.idempotence": True})
         for number in range(120):
             producer.produce("orders", f"p:{number}:".encode() + os.urandom(100_000), partition=0)
             producer.poll(0)
@@ -278,8 +284,14 @@ class Moves(Directories):
     def test_compacted_log_moves_to_another_directory_and_back(self):
         self.begin(3, ["a", "b"], log_cleaner_backoff_ms=20, log_flush_offset_checkpoint_interval_ms=100)
         self.cluster.create_topic(
-            "states", 1, 3, cleanup_policy="compact", segment_bytes=1 << 20,
-            min_cleanable_dirty_ratio=0.01, file_delete_delay_ms=50)
+            "states",
+            1,
+            3,
+            cleanup_policy="compact",
+            segment_bytes=1 << 20,
+            min_cleanable_dirty_ratio=0.01,
+            file_delete_delay_ms=50,
+        )
         load = KeyedLoad(self.cluster.bootstrap, "states")
         self.addCleanup(load.stopping.set)
 
@@ -332,8 +344,12 @@ class DirectoryFailure(Directories):
         partitions that node 1 leads.
         """
         self.begin(
-            3, ["a", "b"], disks, replica_high_watermark_checkpoint_interval_ms=1000,
-            auto_leader_rebalance_enable="false")
+            3,
+            ["a", "b"],
+            disks,
+            replica_high_watermark_checkpoint_interval_ms=1000,
+            auto_leader_rebalance_enable="false",
+        )
         self.cluster.create_topic("orders", 12, 3)
         load = self.load("orders", 12)
         load.wait_acknowledged(240)
@@ -353,9 +369,13 @@ class DirectoryFailure(Directories):
 
     def assert_only_that_directory_is_offline(self, load, on_failed_disk, led, began):
         self.wait_until(
-            "leaders have moved", lambda: all(
+            "leaders have moved",
+            lambda: all(
                 leader != "1" and "1" not in isr
-                for p, (leader, _, isr) in self.describe("orders").items() if p in on_failed_disk))
+                for p, (leader, _, isr) in self.describe("orders").items()
+                if p in on_failed_disk
+            ),
+        )
         load.wait_acknowledged(600)
         described = self.describe("orders")
         for partition in led - on_failed_disk:
@@ -366,8 +386,9 @@ class DirectoryFailure(Directories):
         self.assertEqual(found[(1, "b")], ("org.apache.kafka.common.errors.KafkaStorageException", {}))
         self.assertIsNone(found[(1, "a")][0])
         self.wait_until(
-            "the metric reports the failure", lambda: "kafka_log_logmanager_offlinelogdirectorycount 1"
-            in self.node.metrics())
+            "the metric reports the failure",
+            lambda: "kafka_log_logmanager_offlinelogdirectorycount 1" in self.node.metrics(),
+        )
         print(f"longest gap {load.longest_gap(began):.3f} s", flush=True)
 
     def test_disk_failure_takes_only_the_replicas_on_that_disk_offline(self):
@@ -386,8 +407,9 @@ class DirectoryFailure(Directories):
         self.node.wait_ready()
         self.assertIn("logDirectoryFailed", self.node.tail(200))
         whole = set(range(12)) - on_failed_disk
-        self.wait_until("the healthy directory is in sync", lambda: all(
-            "1" in self.describe("orders")[p][2] for p in whole))
+        self.wait_until(
+            "the healthy directory is in sync", lambda: all("1" in self.describe("orders")[p][2] for p in whole)
+        )
         load.wait_acknowledged(600)
         described = self.describe("orders")
         for partition in on_failed_disk:
@@ -401,10 +423,10 @@ class DirectoryFailure(Directories):
         self.disks["b"].repair()
         self.node.start()
         self.node.wait_ready()
-        self.wait_until("all replicas are in sync", lambda: all(
-            "1" in isr for _, _, isr in self.describe("orders").values()))
-        numbers = {int(name.rsplit("-", 1)[1]) for name in self.log_dirs(1)[(1, "b")][1]
-                   if name.startswith("orders")}
+        self.wait_until(
+            "all replicas are in sync", lambda: all("1" in isr for _, _, isr in self.describe("orders").values())
+        )
+        numbers = {int(name.rsplit("-", 1)[1]) for name in self.log_dirs(1)[(1, "b")][1] if name.startswith("orders")}
         self.assertEqual(numbers, on_failed_disk)
         load.stop()
         check(self.cluster.bootstrap, [load])

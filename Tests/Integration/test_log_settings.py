@@ -24,16 +24,22 @@ class LogSettings(unittest.TestCase):
         self.node = self.cluster.nodes[1]
 
     def producer(self, **settings):
-        return Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "acks": "all", "linger.ms": 0, "log_level": 0, **settings})
+        return Producer(
+            {"bootstrap.servers": self.cluster.bootstrap, "acks": "all", "linger.ms": 0, "log_level": 0, **settings}
+        )
 
     def write(self, topic, count, size=10, partitions=1, producer=None, **fields):
         """Produces one record per batch, and waits for each acknowledgement before sending the next."""
         producer = producer or self.producer()
         errors = []
         for number in range(count):
-            producer.produce(topic, bytes(size), partition=number % partitions, **fields,
-                             on_delivery=lambda error, _: errors.append(error) if error else None)
+            producer.produce(
+                topic,
+                bytes(size),
+                partition=number % partitions,
+                **fields,
+                on_delivery=lambda error, _: errors.append(error) if error else None,
+            )
             self.assertEqual(producer.flush(30), 0)
         self.assertEqual(errors, [])
 
@@ -94,7 +100,7 @@ class LogSettings(unittest.TestCase):
         self.begin(log_flush_offset_checkpoint_interval_ms=1000)
         self.cluster.create_topic("many", 300, 1)
         producer = self.producer(**{"linger.ms": 5})
-        for turn in range(3):
+        for _turn in range(3):
             for partition in range(300):
                 producer.produce("many", b"x", partition=partition)
             self.assertEqual(producer.flush(30), 0)
@@ -119,8 +125,17 @@ class LogSettings(unittest.TestCase):
         self.write("orders", 1, producer=self.producer(**{"enable.idempotence": True}))
         name = "kafka_server_replicamanager_produceridcount"
         self.wait_until("the producer is counted", lambda: self.metric(name) == 1)
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--entity-type", "brokers", "--entity-default",
-            "--alter", "--add-config", "producer.id.expiration.ms=500")
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--entity-type",
+            "brokers",
+            "--entity-default",
+            "--alter",
+            "--add-config",
+            "producer.id.expiration.ms=500",
+        )
         self.wait_until("the producer has expired", lambda: self.metric(name) == 0)
         self.assertEqual(self.node.process.poll(), None)
 

@@ -33,8 +33,11 @@ def request(key, version, body, client=b"test"):
 
 def fetch(replica=-1, wait_ms=0, min_bytes=0, offset=None):
     """A Fetch request of version 4 for partition 0 of topic t from `offset`, or for no partition."""
-    topics = struct.pack(">i", 0) if offset is None else (
-        struct.pack(">i", 1) + string(b"t") + struct.pack(">iiqi", 1, 0, offset, 50 * MIB))
+    topics = (
+        struct.pack(">i", 0)
+        if offset is None
+        else (struct.pack(">i", 1) + string(b"t") + struct.pack(">iiqi", 1, 0, offset, 50 * MIB))
+    )
     return request(1, 4, struct.pack(">iiiib", replica, wait_ms, min_bytes, 50 * MIB, 0) + topics)
 
 
@@ -52,6 +55,7 @@ def varint(number):
 
 def receive(connection):
     """Returns the next response, or None if the node has closed the connection."""
+
     def read(count):
         data = b""
         while len(data) < count and (part := connection.recv(count - len(data))):
@@ -97,7 +101,7 @@ class MemoryCase(unittest.TestCase):
             for connection, rest in list(unsent.items()):
                 try:
                     connection.setblocking(False)
-                    unsent[connection] = rest[connection.send(rest[:256 << 10]):]
+                    unsent[connection] = rest[connection.send(rest[: 256 << 10]) :]
                 except BlockingIOError:
                     pass
                 except OSError:
@@ -189,8 +193,14 @@ class SmallContainer(MemoryCase):
             self.connect(1, fetch(offset=number % 200))
         self.flood([], b"")
         self.assert_within_its_share()
-        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "g", "check.crcs": True,
-                             "enable.auto.commit": False})
+        consumer = Consumer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "group.id": "g",
+                "check.crcs": True,
+                "enable.auto.commit": False,
+            }
+        )
         self.addCleanup(consumer.close)
         consumer.assign([TopicPartition("t", 0, 0)])
         records = [consumer.poll(120) for _ in range(200)]
@@ -214,8 +224,17 @@ class SmallContainer(MemoryCase):
         def join(number):
             """Joins a new group with 900 kB of metadata. Returns None if the node closes the connection."""
             protocols = struct.pack(">i", 1) + string(b"range") + struct.pack(">i", 900_000) + bytes(900_000)
-            connection.sendall(request(11, 1, string(b"g%d" % number) + struct.pack(">ii", 600000, 600000)
-                                       + string(b"") + string(b"consumer") + protocols))
+            connection.sendall(
+                request(
+                    11,
+                    1,
+                    string(b"g%d" % number)
+                    + struct.pack(">ii", 600000, 600000)
+                    + string(b"")
+                    + string(b"consumer")
+                    + protocols,
+                )
+            )
             return receive(connection)
 
         eventually(lambda: join(0)[4:6] == b"\0\0", "the group coordinator")

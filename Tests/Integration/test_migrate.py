@@ -36,8 +36,11 @@ class Status(unittest.TestCase):
             self.assertEqual(migrate(cluster, "status", "--node", "1", "--wait", "1").returncode, 2)
 
             with subprocess.Popen(
-                    [BINARY, "migrate", "status", "--bootstrap-server", cluster.bootstrap, "--node", "1",
-                     "--wait", "90"], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as waiting:
+                [BINARY, "migrate", "status", "--bootstrap-server", cluster.bootstrap, "--node", "1", "--wait", "90"],
+                stdout=subprocess.PIPE,
+                stderr=subprocess.PIPE,
+                text=True,
+            ) as waiting:
                 self.assertRegex(waiting.stderr.readline(), r"Waiting \(\d+ s\)\. Node 1: .*majority.*: 3\.")
                 cluster.nodes[3].start()
                 output, _ = waiting.communicate(timeout=120)
@@ -52,8 +55,16 @@ class SingleNode(unittest.TestCase):
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
         cls.cluster.create_topic("t", partitions=70)
-        run("console-producer", "--bootstrap-server", cls.cluster.bootstrap, "--topic", "t",
-            "--reader-property", "parse.key=true", input="".join(f"{n}\t{'x' * 20_000}\n" for n in range(40)))
+        run(
+            "console-producer",
+            "--bootstrap-server",
+            cls.cluster.bootstrap,
+            "--topic",
+            "t",
+            "--reader-property",
+            "parse.key=true",
+            input="".join(f"{n}\t{'x' * 20_000}\n" for n in range(40)),
+        )
         cls.node = cls.cluster.nodes[1]
 
     def config(self, name, **changes):
@@ -70,8 +81,11 @@ class SingleNode(unittest.TestCase):
 
     def test_an_unknown_node_and_misplaced_options_are_errors(self):
         for arguments, message in [
-                (["status", "--node", "7", "--wait"], "Node 7 is not a broker or voter"),
-                (["check", "--wait"], "cannot be used with check"), (["chek"], "check"), ([], "subcommand")]:
+            (["status", "--node", "7", "--wait"], "Node 7 is not a broker or voter"),
+            (["check", "--wait"], "cannot be used with check"),
+            (["chek"], "check"),
+            ([], "subcommand"),
+        ]:
             failed = migrate(self.cluster, *arguments)
             self.assertEqual(failed.returncode, 1)
             self.assertIn(message, failed.stderr)
@@ -79,26 +93,50 @@ class SingleNode(unittest.TestCase):
     def test_check_reports_downtime_plug_ins_and_ignored_settings(self):
         checked = migrate(self.cluster, "check", "--json", "--config", self.config("same"))
         self.assertEqual(checked.returncode, 2)
-        self.assertEqual(findings(checked) - {("warning", "disk-space")}, {
-            ("warning", "downtime"), ("warning", "java-plug-in"), ("note", "ignored-setting"),
-            ("note", "durability"), ("note", "monitoring")})
+        self.assertEqual(
+            findings(checked) - {("warning", "disk-space")},
+            {
+                ("warning", "downtime"),
+                ("warning", "java-plug-in"),
+                ("note", "ignored-setting"),
+                ("note", "durability"),
+                ("note", "monitoring"),
+            },
+        )
 
     def test_a_config_provider_that_cannot_be_used_does_not_hide_the_other_findings(self):
-        for provider, check in [("com.example.VaultProvider", "java-plug-in"),
-                                ("org.apache.kafka.common.config.provider.FileConfigProvider", "configuration")]:
-            checked = run("migrate", "check", "--json", "--config", self.config("provider", **{
-                "config.providers": "p", "config.providers.p.class": provider, "num.partitions": "${p:/missing:n}",
-                "remote.log.storage.system.enable": "true"}), check=False)
+        for provider, check in [
+            ("com.example.VaultProvider", "java-plug-in"),
+            ("org.apache.kafka.common.config.provider.FileConfigProvider", "configuration"),
+        ]:
+            checked = run(
+                "migrate",
+                "check",
+                "--json",
+                "--config",
+                self.config(
+                    "provider",
+                    **{
+                        "config.providers": "p",
+                        "config.providers.p.class": provider,
+                        "num.partitions": "${p:/missing:n}",
+                        "remote.log.storage.system.enable": "true",
+                    },
+                ),
+                check=False,
+            )
             self.assertEqual(checked.returncode, 3, checked.stderr)
-            self.assertEqual({found for severity, found in findings(checked) if severity == "error"},
-                             {check, "tiered-storage"})
+            self.assertEqual(
+                {found for severity, found in findings(checked) if severity == "error"}, {check, "tiered-storage"}
+            )
 
     def test_check_rejects_files_that_martlet_cannot_start_from(self):
         for changes, check in [
-                ({"zookeeper.connect": "zk:2181"}, "zookeeper"),
-                ({"remote.log.storage.system.enable": "true"}, "tiered-storage"),
-                ({"principal.builder.class": "com.example.Builder"}, "java-plug-in"),
-                ({"log.dirs": os.path.join(self.cluster.directory, "missing")}, "directory")]:
+            ({"zookeeper.connect": "zk:2181"}, "zookeeper"),
+            ({"remote.log.storage.system.enable": "true"}, "tiered-storage"),
+            ({"principal.builder.class": "com.example.Builder"}, "java-plug-in"),
+            ({"log.dirs": os.path.join(self.cluster.directory, "missing")}, "directory"),
+        ]:
             checked = run("migrate", "check", "--json", "--config", self.config(check, **changes), check=False)
             self.assertEqual(checked.returncode, 3)
             self.assertEqual({found for severity, found in findings(checked) if severity == "error"}, {check})

@@ -15,9 +15,14 @@ from logins import PASSWORDS, LoginCluster, plain
 from mirror_maker import ONE_WAY, MirrorMaker, Site, flow_settings
 from standalone_worker import StandaloneWorker
 
-SMALL = {"group_initial_rebalance_delay_ms": 0, "offsets_topic_num_partitions": 1,
-         "transaction_state_log_num_partitions": 1, "transaction_state_log_replication_factor": 1,
-         "transaction_state_log_min_isr": 1, "auto_create_topics_enable": "false"}
+SMALL = {
+    "group_initial_rebalance_delay_ms": 0,
+    "offsets_topic_num_partitions": 1,
+    "transaction_state_log_num_partitions": 1,
+    "transaction_state_log_replication_factor": 1,
+    "transaction_state_log_min_isr": 1,
+    "auto_create_topics_enable": "false",
+}
 IDENTITY = "org.apache.kafka.connect.mirror.IdentityReplicationPolicy"
 
 
@@ -55,8 +60,14 @@ class Replication(TwoClusters):
     def test_records_keep_their_partition_key_headers_and_timestamp(self):
         self.source.create_topic("orders", 2)
         producer = Producer({**self.a.client, "compression.type": "zstd"})
-        producer.produce("orders", b"\xff\x00", key=b"k", partition=1, timestamp=1234,
-                         headers=[("h", b"\x80"), ("h", None), ("", b"")])
+        producer.produce(
+            "orders",
+            b"\xff\x00",
+            key=b"k",
+            partition=1,
+            timestamp=1234,
+            headers=[("h", b"\x80"), ("h", None), ("", b"")],
+        )
         producer.produce("orders", None, key=b"deleted", partition=1)
         producer.produce("orders", b"", partition=0)
         producer.flush(60)
@@ -64,12 +75,15 @@ class Replication(TwoClusters):
 
         def contents(site, topic):
             return [(n, m.key(), m.value(), m.headers(), m.timestamp()) for n in (0, 1) for m in site.read(topic, n)]
+
         mirror.wait("the copies", lambda: len(contents(self.b, "A.orders")) == 3)
         self.assertEqual(contents(self.b, "A.orders"), contents(self.a, "orders"))
         self.assertEqual(mirror.terminate(), 0)
         stored = {m.key(): m.value() for m in self.b.read("mm2-offsets.A.internal")}
-        self.assertRegex(stored[b'["MirrorSourceConnector",{"cluster":"A","partition":1,"topic":"orders"}]'],
-                         rb'^{"offset":1,"topic_id":"[-\w]{22}"}$')
+        self.assertRegex(
+            stored[b'["MirrorSourceConnector",{"cluster":"A","partition":1,"topic":"orders"}]'],
+            rb'^{"offset":1,"topic_id":"[-\w]{22}"}$',
+        )
 
     def test_new_topics_partitions_and_settings_follow_and_filters_apply(self):
         self.source.create_topic("orders", 1, retention_ms=9000000, message_timestamp_type="LogAppendTime")
@@ -81,8 +95,17 @@ class Replication(TwoClusters):
 
         self.source.create_topic("later")
         self.a.admin.create_partitions([NewPartitions("orders", 3)])["orders"].result(60)
-        self.tool(self.source, "configs", "--alter", "--topic", "orders", "--delete-config", "retention.ms",
-                  "--add-config", "cleanup.policy=[compact,delete]")
+        self.tool(
+            self.source,
+            "configs",
+            "--alter",
+            "--topic",
+            "orders",
+            "--delete-config",
+            "retention.ms",
+            "--add-config",
+            "cleanup.policy=[compact,delete]",
+        )
         self.a.produce("later", [7])
         mirror.wait("the new topic", lambda: self.b.numbers("A.later") == [7])
         mirror.wait("the new partitions", lambda: self.b.topics()["A.orders"] == 3)
@@ -101,11 +124,21 @@ class Replication(TwoClusters):
         self.target.create_topic("last")
         mirror.wait("a refresh", lambda: "A.last" in self.b.topics() and "B.last" in self.a.topics())
         mirror.wait("mirrored heartbeats", lambda: self.b.read("A.heartbeats"))
-        self.assertEqual({name for name in self.b.topics() if name.startswith("A.")},
-                         {"A.orders", "A.last", "A.heartbeats", "A.checkpoints.internal"})
-        printed = self.tool(self.target, "console-consumer", "--topic", "A.heartbeats", "--from-beginning",
-                            "--max-messages", "1", "--formatter",
-                            "org.apache.kafka.connect.mirror.formatters.HeartbeatFormatter")
+        self.assertEqual(
+            {name for name in self.b.topics() if name.startswith("A.")},
+            {"A.orders", "A.last", "A.heartbeats", "A.checkpoints.internal"},
+        )
+        printed = self.tool(
+            self.target,
+            "console-consumer",
+            "--topic",
+            "A.heartbeats",
+            "--from-beginning",
+            "--max-messages",
+            "1",
+            "--formatter",
+            "org.apache.kafka.connect.mirror.formatters.HeartbeatFormatter",
+        )
         self.assertRegex(printed, r"^Heartbeat{sourceClusterAlias=B, targetClusterAlias=A, timestamp=\d{13}}\n$")
 
     def test_the_identity_policy_keeps_names_and_the_source_cluster_can_stay_read_only(self):
@@ -113,8 +146,9 @@ class Replication(TwoClusters):
         self.a.produce("orders.eu", range(5))
         self.a.commit("billing", "orders.eu", 5)
         before = self.a.topics()
-        mirror = self.start_mirror({"replication.policy.class": IDENTITY, "offset-syncs.topic.location": "target"},
-                                   ["--clusters", "B"])
+        mirror = self.start_mirror(
+            {"replication.policy.class": IDENTITY, "offset-syncs.topic.location": "target"}, ["--clusters", "B"]
+        )
         mirror.wait("the group's offset", lambda: self.b.committed("billing", "orders.eu") == 5)
         self.assertEqual(self.b.numbers("orders.eu"), list(range(5)))
         self.assertIn("mm2-offset-syncs.A.internal", self.b.topics())
@@ -155,8 +189,10 @@ class ConsumerFailover(TwoClusters):
         for group, count in groups.items():
             self.a.commit(group, "orders", messages[count - 1].offset() + 1)
         mirror = self.start_mirror({"offset.lag.max": 20})
-        mirror.wait("the exact offset of a group that has read everything",
-                    lambda: self.b.committed("odd, ${env:HOME}", "A.orders") == 1000)
+        mirror.wait(
+            "the exact offset of a group that has read everything",
+            lambda: self.b.committed("odd, ${env:HOME}", "A.orders") == 1000,
+        )
         mirror.wait("the offset of billing", lambda: self.b.committed("billing", "A.orders") > 0)
         self.assertLess(self.b.committed("console-consumer-1", "A.orders"), 0)
         self.assertEqual(self.b.checkpoint("billing", "A.orders")[0], messages[639].offset() + 1)
@@ -204,6 +240,7 @@ class ContinuousLoad(TwoClusters):
                     producer.produce("orders", str(len(sent)), partition=partition)
                 sent.append(len(sent))
             producer.flush(120)
+
         thread = threading.Thread(target=write)
         thread.start()
 
@@ -211,6 +248,7 @@ class ContinuousLoad(TwoClusters):
             stopping.set()
             thread.join()
             return sent
+
         self.addCleanup(stop)
         return stop
 
@@ -223,8 +261,11 @@ class ContinuousLoad(TwoClusters):
 class Crashes(ContinuousLoad):
     def test_no_record_is_lost_when_the_mirror_and_both_brokers_are_killed(self):
         stop, mirror = self.produce_continuously(2), self.start_mirror()
-        for crash in (lambda: (mirror.kill(), mirror.start()), lambda: self.target.kill_and_restart(120),
-                      lambda: self.source.kill_and_restart(120)):
+        for crash in (
+            lambda: (mirror.kill(), mirror.start()),
+            lambda: self.target.kill_and_restart(120),
+            lambda: self.source.kill_and_restart(120),
+        ):
             self.wait_for_progress(mirror)
             crash()
         sent = stop()
@@ -242,14 +283,19 @@ class Crashes(ContinuousLoad):
             producer.flush(60)
             end(60)
         stop = self.produce_continuously(2)
-        settings = {"B.exactly.once.source.support": "enabled", "A.consumer.isolation.level": "read_committed",
-                    "A->B.exactly.once.support": "required", "tasks.max": 3}
+        settings = {
+            "B.exactly.once.source.support": "enabled",
+            "A.consumer.isolation.level": "read_committed",
+            "A->B.exactly.once.support": "required",
+            "tasks.max": 3,
+        }
         nodes = [self.start_mirror({**settings, **listener(n)}, ["--clusters", "B"]) for n in range(2)]
 
         def workers():
             status, text = nodes[0].get("/A/B/connectors/MirrorSourceConnector/status")
             tasks = json.loads(text)["tasks"] if status == 200 else []
             return {task["worker_id"] for task in tasks if task["state"] == "RUNNING"}
+
         for victim, survivor in nodes, reversed(nodes):
             survivor.wait("tasks on both nodes", lambda: len(workers()) == 2)
             self.wait_for_progress(survivor)
@@ -276,31 +322,64 @@ class Crashes(ContinuousLoad):
 
 class Security(TwoClusters):
     def make_cluster(self, port_base):
-        return LoginCluster(1, port_base=port_base, super_users="User:node;User:ann", **SMALL,
-                            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        return LoginCluster(
+            1,
+            port_base=port_base,
+            super_users="User:node;User:ann",
+            **SMALL,
+            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
 
     def make_site(self, cluster):
-        return Site(cluster.bootstrap, **{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
-                                          "sasl.username": "ann", "sasl.password": PASSWORDS["ann"]})
+        return Site(
+            cluster.bootstrap,
+            **{
+                "security.protocol": "SASL_PLAINTEXT",
+                "sasl.mechanism": "PLAIN",
+                "sasl.username": "ann",
+                "sasl.password": PASSWORDS["ann"],
+            },
+        )
 
-    LOGIN = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
-             "sasl.jaas.config": plain("ann", PASSWORDS["ann"])}
+    LOGIN = {
+        "security.protocol": "SASL_PLAINTEXT",
+        "sasl.mechanism": "PLAIN",
+        "sasl.jaas.config": plain("ann", PASSWORDS["ann"]),
+    }
 
     def test_acls_are_copied_without_the_permission_to_write(self):
         self.source.tool("topics", "--create", "--topic", "orders")
-        for permission, user, operation in (("allow", "reader", "Read"), ("allow", "writer", "Write"),
-                                            ("allow", "owner", "All"), ("deny", "banned", "Write")):
-            self.source.tool("acls", "--add", f"--{permission}-principal", f"User:{user}", "--operation", operation,
-                             "--topic", "orders")
+        for permission, user, operation in (
+            ("allow", "reader", "Read"),
+            ("allow", "writer", "Write"),
+            ("allow", "owner", "All"),
+            ("deny", "banned", "Write"),
+        ):
+            self.source.tool(
+                "acls",
+                "--add",
+                f"--{permission}-principal",
+                f"User:{user}",
+                "--operation",
+                operation,
+                "--topic",
+                "orders",
+            )
         mirror = self.start_mirror(self.LOGIN)
 
         def copies():
             lines = self.target.tool("acls", "--list", "--topic", "A.orders").stdout.splitlines()
             return sorted(line.strip() for line in lines if "principal=" in line)
+
         mirror.wait("the ACLs", lambda: len(copies()) >= 3)
-        self.assertEqual(copies(), ["(principal=User:banned, host=*, operation=WRITE, permissionType=DENY)",
-                                    "(principal=User:owner, host=*, operation=READ, permissionType=ALLOW)",
-                                    "(principal=User:reader, host=*, operation=READ, permissionType=ALLOW)"])
+        self.assertEqual(
+            copies(),
+            [
+                "(principal=User:banned, host=*, operation=WRITE, permissionType=DENY)",
+                "(principal=User:owner, host=*, operation=READ, permissionType=ALLOW)",
+                "(principal=User:reader, host=*, operation=READ, permissionType=ALLOW)",
+            ],
+        )
 
     def test_a_user_that_may_not_read_its_own_checkpoints_still_translates_offsets(self):
         self.source.tool("topics", "--create", "--topic", "orders")
@@ -308,12 +387,15 @@ class Security(TwoClusters):
         self.a.commit("billing", "orders", 3)
         self.target.tool("topics", "--create", "--topic", "A.checkpoints.internal")
         self.b.produce("A.checkpoints.internal", [0])
-        self.target.tool("acls", "--add", "--allow-principal", "User:bob", "--operation", "All", "--topic", "*",
-                         "--group", "*")
-        self.target.tool("acls", "--add", "--deny-principal", "User:bob", "--operation", "Read", "--topic",
-                         "A.checkpoints.internal")
-        mirror = self.start_mirror({**self.LOGIN, "B.sasl.jaas.config": plain("bob", PASSWORDS["bob"])},
-                                   ["--clusters", "B"])
+        self.target.tool(
+            "acls", "--add", "--allow-principal", "User:bob", "--operation", "All", "--topic", "*", "--group", "*"
+        )
+        self.target.tool(
+            "acls", "--add", "--deny-principal", "User:bob", "--operation", "Read", "--topic", "A.checkpoints.internal"
+        )
+        mirror = self.start_mirror(
+            {**self.LOGIN, "B.sasl.jaas.config": plain("bob", PASSWORDS["bob"])}, ["--clusters", "B"]
+        )
         mirror.wait("the group's offset", lambda: self.b.committed("billing", "A.orders") == 3)
         self.assertIn("checkpointsNotLoaded", mirror.log())
 
@@ -324,16 +406,19 @@ class Security(TwoClusters):
         self.source.tool("acls", "--add", "--allow-principal", "User:bob", "--operation", "All", "--topic", "*")
         denial = ["--deny-principal", "User:bob", "--operation", "Read", "--topic", "denied"]
         self.source.tool("acls", "--add", *denial)
-        mirror = self.start_mirror({**self.LOGIN, **listener(0), "A.sasl.jaas.config": plain("bob", PASSWORDS["bob"])},
-                                   ["--clusters", "B"])
+        mirror = self.start_mirror(
+            {**self.LOGIN, **listener(0), "A.sasl.jaas.config": plain("bob", PASSWORDS["bob"])}, ["--clusters", "B"]
+        )
         mirror.wait("the status", lambda: "denied-0" in mirror.get("/A/B/connectors/MirrorSourceConnector/status")[1])
         for number in range(1, 4):
             self.a.produce("orders", [number])
             mirror.wait("the other topic", lambda: number in self.b.numbers("A.orders"))
         self.source.tool("acls", "--remove", "--force", *denial)
         mirror.wait("the copy", lambda: self.b.numbers("A.denied") == [0])
-        mirror.wait("the warning to disappear",
-                    lambda: "denied-0" not in mirror.get("/A/B/connectors/MirrorSourceConnector/status")[1])
+        mirror.wait(
+            "the warning to disappear",
+            lambda: "denied-0" not in mirror.get("/A/B/connectors/MirrorSourceConnector/status")[1],
+        )
 
     def test_wrong_credentials_are_reported_without_the_password(self):
         wrong = plain("ann", "not-the-password")
@@ -341,8 +426,12 @@ class Security(TwoClusters):
         self.assertEqual(mirror.process.wait(180), 1)
         self.assertRegex(mirror.log(), r"A->B: .*authentication with \S+ failed")
         source = self.start_mirror({**self.LOGIN, **listener(0), "A.sasl.jaas.config": wrong}, ["--clusters", "B"])
-        source.wait("the status", lambda: "in cluster A: authentication with"
-                    in source.get("/A/B/connectors/MirrorSourceConnector/status")[1])
+        source.wait(
+            "the status",
+            lambda: (
+                "in cluster A: authentication with" in source.get("/A/B/connectors/MirrorSourceConnector/status")[1]
+            ),
+        )
         self.assertEqual(source.get("/A/B/connectors/MirrorSourceConnector/config")[0], 404)
         self.assertNotIn("not-the-password", mirror.log() + source.log())
 
@@ -401,8 +490,11 @@ class InvalidFiles(unittest.TestCase):
             ({"replication.factor": 70000}, [], "configuration replication.factor"),
             ({"replication.policy.class": "com.example.Policy"}, [], "Martlet cannot load Java classes."),
             ({"A.consumer.isolation.level": "some"}, [], "must be read_committed or read_uncommitted"),
-            ({"B.exactly.once.source.support": "enabled", "A->B.exactly.once.support": "required"}, [],
-             "set source.consumer.isolation.level=read_committed"),
+            (
+                {"B.exactly.once.source.support": "enabled", "A->B.exactly.once.support": "required"},
+                [],
+                "set source.consumer.isolation.level=read_committed",
+            ),
         ]:
             with self.subTest(message):
                 mirror = MirrorMaker(self, {**flow_settings("127.0.0.1:1", "127.0.0.1:2"), **settings}, arguments)
@@ -410,24 +502,44 @@ class InvalidFiles(unittest.TestCase):
                 self.assertIn(message, mirror.log())
 
     def test_settings_without_effect_and_possible_cycles_cause_warnings(self):
-        mirror = MirrorMaker(self, {**flow_settings("127.0.0.1:1", "127.0.0.1:2"), "A->C.enabled": "true",
-                                    "B->A.enabled": "true", "replication.policy.class": IDENTITY}).start()
+        mirror = MirrorMaker(
+            self,
+            {
+                **flow_settings("127.0.0.1:1", "127.0.0.1:2"),
+                "A->C.enabled": "true",
+                "B->A.enabled": "true",
+                "replication.policy.class": IDENTITY,
+            },
+        ).start()
         mirror.wait_for_log("The setting A->C.enabled has no effect.")
         mirror.wait_for_log("IdentityReplicationPolicy cannot detect cycles.")
         self.assertEqual(mirror.terminate(), 0)
 
     def test_an_unknown_setting_at_any_level_causes_a_warning_with_the_nearest_name(self):
-        nearest = {"A->B.topic": "A->B.topics", "replication.factr": "replication.factor",
-                   "topics.blacklist": "topics.exclude", "A->B.groups.blacklist": "A->B.groups.exclude",
-                   "A.consumer.isolation.levle": "A.consumer.isolation.level", "task.max": "tasks.max",
-                   "A.sasl.mechanisms": "A.sasl.mechanism", "B.security.protocl": "B.security.protocol",
-                   "A->B.producer.linger.ms": "A->B.producer.override.linger.ms",
-                   "A->B.source.consumer.ssl.keystore.locaton": "A->B.source.consumer.ssl.keystore.location"}
-        known = {"A->B.source.consumer.fetch.min.bytes": 1, "A->B.producer.override.linger.ms": 1,
-                 "B.producer.buffer.memory": 1 << 20, "A.ssl.endpoint.identification.algorithm": "",
-                 "A.admin.request.timeout.ms": 9000, "A->B.transaction.boundary": "poll"}
-        mirror = MirrorMaker(self, {**flow_settings("127.0.0.1:1", "127.0.0.1:2"), **dict.fromkeys(nearest, 1), **known,
-                                    "A->B.colour": "red"}).start()
+        nearest = {
+            "A->B.topic": "A->B.topics",
+            "replication.factr": "replication.factor",
+            "topics.blacklist": "topics.exclude",
+            "A->B.groups.blacklist": "A->B.groups.exclude",
+            "A.consumer.isolation.levle": "A.consumer.isolation.level",
+            "task.max": "tasks.max",
+            "A.sasl.mechanisms": "A.sasl.mechanism",
+            "B.security.protocl": "B.security.protocol",
+            "A->B.producer.linger.ms": "A->B.producer.override.linger.ms",
+            "A->B.source.consumer.ssl.keystore.locaton": "A->B.source.consumer.ssl.keystore.location",
+        }
+        known = {
+            "A->B.source.consumer.fetch.min.bytes": 1,
+            "A->B.producer.override.linger.ms": 1,
+            "B.producer.buffer.memory": 1 << 20,
+            "A.ssl.endpoint.identification.algorithm": "",
+            "A.admin.request.timeout.ms": 9000,
+            "A->B.transaction.boundary": "poll",
+        }
+        mirror = MirrorMaker(
+            self,
+            {**flow_settings("127.0.0.1:1", "127.0.0.1:2"), **dict.fromkeys(nearest, 1), **known, "A->B.colour": "red"},
+        ).start()
         mirror.wait_for_log("The setting topics.blacklist")
         self.assertEqual(mirror.terminate(), 0)
         pattern = r"The setting (\S+) (?:has no effect|applies only to offset syncs)\.(?: Did you mean (\S+)\?)?"
@@ -437,19 +549,29 @@ class InvalidFiles(unittest.TestCase):
 class OnAConnectWorker(TwoClusters):
     def test_the_source_connector_is_validated_and_its_offsets_can_be_changed(self):
         directory = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-connect-"))
-        worker = StandaloneWorker(self.target, directory, PORT_BASE + 60, key_converter="ByteArrayConverter",
-                                  value_converter="ByteArrayConverter")
+        worker = StandaloneWorker(
+            self.target,
+            directory,
+            PORT_BASE + 60,
+            key_converter="ByteArrayConverter",
+            value_converter="ByteArrayConverter",
+        )
         self.addCleanup(worker.kill)
         worker.start()
         self.source.create_topic("orders")
         self.a.produce("orders", range(4))
-        config = {"connector.class": "org.apache.kafka.connect.mirror.MirrorSourceConnector",
-                  "source.cluster.alias": "A", "replication.factor": 1, "emit.offset-syncs.enabled": "false",
-                  "source.cluster.bootstrap.servers": self.source.bootstrap,
-                  "target.cluster.bootstrap.servers": self.target.bootstrap}
-        for change, message in [({"source.cluster.bootstrap.servers": None}, "Set source.cluster.bootstrap.servers."),
-                                ({"source.cluster.sasl.oauthbearer.token.endpoint.url": "file:///etc/passwd"},
-                                 "must be an HTTP URL")]:
+        config = {
+            "connector.class": "org.apache.kafka.connect.mirror.MirrorSourceConnector",
+            "source.cluster.alias": "A",
+            "replication.factor": 1,
+            "emit.offset-syncs.enabled": "false",
+            "source.cluster.bootstrap.servers": self.source.bootstrap,
+            "target.cluster.bootstrap.servers": self.target.bootstrap,
+        }
+        for change, message in [
+            ({"source.cluster.bootstrap.servers": None}, "Set source.cluster.bootstrap.servers."),
+            ({"source.cluster.sasl.oauthbearer.token.endpoint.url": "file:///etc/passwd"}, "must be an HTTP URL"),
+        ]:
             status, body = worker.request("PUT", "/connectors/m/config", {**config, **change})
             self.assertEqual(status, 400)
             self.assertIn(message, body["message"])
@@ -461,6 +583,7 @@ class OnAConnectWorker(TwoClusters):
         def alter(offset):
             entry = {"partition": {"cluster": "A", "topic": "orders", "partition": 0}, "offset": {"offset": offset}}
             return worker.request("PATCH", "/connectors/m/offsets", {"offsets": [entry]})
+
         self.assertIn("must have the integer 'offset'", alter("one")[1]["message"])
         self.assertEqual(alter(1)[0], 200)
         worker.request("PUT", "/connectors/m/resume")

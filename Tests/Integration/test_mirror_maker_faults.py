@@ -139,6 +139,7 @@ class Outages(base.TwoClusters):
         def describe(part):
             status, text = mirror.get(STATUS)
             return json.dumps(json.loads(text)[part]) if status == 200 else ""
+
         mirror.wait("the connector's error", lambda: "in cluster A" in describe("connector"))
         for number in range(2):
             self.source.start(timeout=120)
@@ -163,28 +164,46 @@ class LeaderFailover(base.ContinuousLoad):
     def make_site(self, cluster):
         if cluster is self.target:
             return Site(cluster.bootstrap, **cluster.certificates.librdkafka("admin"))
-        return Site(cluster.bootstrap, **{**cluster.certificates.librdkafka(), "security.protocol": "SASL_SSL",
-                                          "sasl.mechanism": "PLAIN", "sasl.username": "ann",
-                                          "sasl.password": PASSWORDS["ann"]})
+        return Site(
+            cluster.bootstrap,
+            **{
+                **cluster.certificates.librdkafka(),
+                "security.protocol": "SASL_SSL",
+                "sasl.mechanism": "PLAIN",
+                "sasl.username": "ann",
+                "sasl.password": PASSWORDS["ann"],
+            },
+        )
 
     def security(self):
         """Returns the settings of both clusters. The password comes from a config provider."""
         secrets = os.path.join(self.source.directory, "secrets.properties")
         with open(secrets, "w") as file:
             file.write(f"password={PASSWORDS['ann']}\n")
-        return {"config.providers": "file",
-                "config.providers.file.class": "org.apache.kafka.common.config.provider.FileConfigProvider",
-                "A.security.protocol": "SASL_SSL", "A.sasl.mechanism": "SCRAM-SHA-512",
-                "A.sasl.jaas.config": scram("ann", f"${{file:{secrets}:password}}"),
-                "A.ssl.truststore.type": "PEM", "A.ssl.truststore.location": self.source.certificates.authority,
-                "B.security.protocol": "SSL",
-                **{f"B.{name}": value for name, value in self.target.certificates.node("admin").items()}}
+        return {
+            "config.providers": "file",
+            "config.providers.file.class": "org.apache.kafka.common.config.provider.FileConfigProvider",
+            "A.security.protocol": "SASL_SSL",
+            "A.sasl.mechanism": "SCRAM-SHA-512",
+            "A.sasl.jaas.config": scram("ann", f"${{file:{secrets}:password}}"),
+            "A.ssl.truststore.type": "PEM",
+            "A.ssl.truststore.location": self.source.certificates.authority,
+            "B.security.protocol": "SSL",
+            **{f"B.{name}": value for name, value in self.target.certificates.node("admin").items()},
+        }
 
     def test_each_record_is_copied_once_while_the_leaders_of_both_secured_clusters_are_killed(self):
         stop = self.produce_continuously(2)
-        mirror = self.start_mirror({
-            **self.security(), **{f"{topic}.replication.factor": 3 for topic in REPLICATED}, "replication.factor": 3,
-            "B.exactly.once.source.support": "enabled", "A.consumer.isolation.level": "read_committed"}, ONE_WAY)
+        mirror = self.start_mirror(
+            {
+                **self.security(),
+                **{f"{topic}.replication.factor": 3 for topic in REPLICATED},
+                "replication.factor": 3,
+                "B.exactly.once.source.support": "enabled",
+                "A.consumer.isolation.level": "read_committed",
+            },
+            ONE_WAY,
+        )
         for cluster, site, topic in (self.source, self.a, "orders"), (self.target, self.b, "A.orders"):
             self.wait_for_progress(mirror)
             leader = cluster.nodes[site.admin.list_topics(timeout=60).topics[topic].partitions[0].leader]
@@ -214,11 +233,21 @@ class CommonFiles(base.TwoClusters):
             self.source.create_topic(topic)
             self.a.produce(topic, [1])
         self.a.commit("billing", "orders", 1)
-        mirror = self.start_mirror({
-            "replication.policy.separator": "", "source.cluster.alias": "", "target.cluster.alias": "",
-            "A->B.topics": r"^((?!B\\.).*)$", "topics.exclude": r".*[\\-\\.]internal, .*\\.replica, __.*",
-            "B->A.enabled": "false", "B->A.topics": "", "groups.exclude": "",
-            "A.consumer.max.poll.records": 500, "B.producer.compression.type": "gzip", "tasks.max": 10})
+        mirror = self.start_mirror(
+            {
+                "replication.policy.separator": "",
+                "source.cluster.alias": "",
+                "target.cluster.alias": "",
+                "A->B.topics": r"^((?!B\\.).*)$",
+                "topics.exclude": r".*[\\-\\.]internal, .*\\.replica, __.*",
+                "B->A.enabled": "false",
+                "B->A.topics": "",
+                "groups.exclude": "",
+                "A.consumer.max.poll.records": 500,
+                "B.producer.compression.type": "gzip",
+                "tasks.max": 10,
+            }
+        )
         mirror.wait("the group's offset", lambda: self.b.committed("billing", "orders") == 1)
         self.assertFalse({"B.orders", "app-internal"} & set(self.b.topics()))
 

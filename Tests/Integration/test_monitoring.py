@@ -1,6 +1,5 @@
 """The dashboard, the alert rules and the Prometheus configuration in docker/monitoring, with a real Prometheus."""
 
-import glob
 import json
 import os
 import re
@@ -19,21 +18,42 @@ MONITORING = os.path.join(ROOT, "docker", "monitoring")
 CONTROLLER, STATE = "kafka_controller_kafkacontroller_", "kafka_server_kafkaserver_brokerstate"
 # The values of a healthy node, as series in promtool's notation.
 HEALTHY = {
-    "up": "1x60", STATE: "3x60", CONTROLLER + "activecontrollercount": "1x60",
-    "process_open_fds": "70x60", "process_max_fds": "100x60",
-    "martlet_log_directory_free_bytes": "20x60", "martlet_log_directory_total_bytes": "100x60",
-    "kafka_network_socketserver_networkprocessoravgidle_percent": "0.3x60", "martlet_consumergroup_lag_seconds": "299x60",
-    **dict.fromkeys([
-        CONTROLLER + "offlinepartitionscount", CONTROLLER + "fencedbrokercount", CONTROLLER + "metadataerrorcount",
-        "kafka_server_replicamanager_underminisrpartitioncount", "kafka_server_replicamanager_underreplicatedpartitions",
-        "kafka_controller_controllerstats_uncleanleaderelections_total", "kafka_log_logmanager_offlinelogdirectorycount",
-        "kafka_server_brokermetadatametrics_metadata_apply_error_count", "martlet_full_log_directories",
-        "martlet_stalled_log_directories", "martlet_log_damaged_segments", "martlet_balancer_blocked",
-        "martlet_consumergroup_lag_unknown_partitions", "martlet_metrics_dropped_series"], "0x60")}
+    "up": "1x60",
+    STATE: "3x60",
+    CONTROLLER + "activecontrollercount": "1x60",
+    "process_open_fds": "70x60",
+    "process_max_fds": "100x60",
+    "martlet_log_directory_free_bytes": "20x60",
+    "martlet_log_directory_total_bytes": "100x60",
+    "kafka_network_socketserver_networkprocessoravgidle_percent": "0.3x60",
+    "martlet_consumergroup_lag_seconds": "299x60",
+    **dict.fromkeys(
+        [
+            CONTROLLER + "offlinepartitionscount",
+            CONTROLLER + "fencedbrokercount",
+            CONTROLLER + "metadataerrorcount",
+            "kafka_server_replicamanager_underminisrpartitioncount",
+            "kafka_server_replicamanager_underreplicatedpartitions",
+            "kafka_controller_controllerstats_uncleanleaderelections_total",
+            "kafka_log_logmanager_offlinelogdirectorycount",
+            "kafka_server_brokermetadatametrics_metadata_apply_error_count",
+            "martlet_full_log_directories",
+            "martlet_stalled_log_directories",
+            "martlet_log_damaged_segments",
+            "martlet_balancer_blocked",
+            "martlet_consumergroup_lag_unknown_partitions",
+            "martlet_metrics_dropped_series",
+        ],
+        "0x60",
+    ),
+}
 # An alert, and the change to the healthy values for which only this alert must fire after 30 minutes.
 FAULTS = [
     ("NodeDown", {"up": "1x5 0x55", STATE: "3x5 stale"}),
-    ("NoActiveController", {CONTROLLER + "activecontrollercount": "0x60", CONTROLLER + "offlinepartitionscount": "1x60"}),
+    (
+        "NoActiveController",
+        {CONTROLLER + "activecontrollercount": "0x60", CONTROLLER + "offlinepartitionscount": "1x60"},
+    ),
     ("NoActiveController", {CONTROLLER + "activecontrollercount": "1x5 stale"}),
     ("OfflinePartitions", {CONTROLLER + "offlinepartitionscount": "1x60"}),
     ("UnderMinISR", {"kafka_server_replicamanager_underminisrpartitioncount": "1x60"}),
@@ -110,19 +130,35 @@ class Files(unittest.TestCase):
         self.promtool("check", "config", "--lint-fatal", os.path.join(MONITORING, "prometheus.yaml"))
 
     def test_each_alert_fires_for_its_fault_and_for_no_other(self):
-        self.assertEqual({rule["alert"] for rule in rules(load("alerts.yaml"))},
-                         {f"Martlet{alert}" for alert, _ in FAULTS if alert})
-        tests = [{
-            "interval": "1m", "name": f"{alert} for {change}",
-            "input_series": [{"series": series(name), "values": values}
-                             for name, values in {**HEALTHY, **change}.items()],
-            "promql_expr_test": [{
-                "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "30m",
-                "exp_samples": [{"labels": f'{{alertname="Martlet{alert}"}}', "value": 1}] if alert else []}],
-        } for alert, change in FAULTS]
+        self.assertEqual(
+            {rule["alert"] for rule in rules(load("alerts.yaml"))}, {f"Martlet{alert}" for alert, _ in FAULTS if alert}
+        )
+        tests = [
+            {
+                "interval": "1m",
+                "name": f"{alert} for {change}",
+                "input_series": [
+                    {"series": series(name), "values": values} for name, values in {**HEALTHY, **change}.items()
+                ],
+                "promql_expr_test": [
+                    {
+                        "expr": 'count by (alertname) (ALERTS{alertstate="firing"})',
+                        "eval_time": "30m",
+                        "exp_samples": [{"labels": f'{{alertname="Martlet{alert}"}}', "value": 1}] if alert else [],
+                    }
+                ],
+            }
+            for alert, change in FAULTS
+        ]
         with tempfile.TemporaryDirectory() as directory:
-            self.promtool("test", "rules", save(os.path.join(directory, "tests.json"), {
-                "rule_files": [os.path.join(MONITORING, "alerts.yaml")], "tests": tests}))
+            self.promtool(
+                "test",
+                "rules",
+                save(
+                    os.path.join(directory, "tests.json"),
+                    {"rule_files": [os.path.join(MONITORING, "alerts.yaml")], "tests": tests},
+                ),
+            )
 
     def test_the_panels_of_the_dashboard_are_described_and_do_not_overlap(self):
         panels, cells = load("dashboard.json")["panels"], []
@@ -139,11 +175,15 @@ class Files(unittest.TestCase):
         mounts = dict(volume.split(":")[:2] for service in profile for volume in service["volumes"] if volume[0] == ".")
         self.assertCountEqual(mounts, [f"./monitoring/{name}" for name in os.listdir(MONITORING)])
         configuration = load("prometheus.yaml")
-        self.assertEqual(configuration["scrape_configs"][0]["static_configs"][0]["targets"],
-                         [f"{name}:9644" for name in services if re.fullmatch(r"kafka-\d", name)])
+        self.assertEqual(
+            configuration["scrape_configs"][0]["static_configs"][0]["targets"],
+            [f"{name}:9644" for name in services if re.fullmatch(r"kafka-\d", name)],
+        )
         self.assertEqual(mounts["./monitoring/alerts.yaml"], "/etc/prometheus/" + configuration["rule_files"][0])
-        self.assertEqual(os.path.dirname(mounts["./monitoring/dashboard.json"]),
-                         load("grafana-dashboards.yaml")["providers"][0]["options"]["path"])
+        self.assertEqual(
+            os.path.dirname(mounts["./monitoring/dashboard.json"]),
+            load("grafana-dashboards.yaml")["providers"][0]["options"]["path"],
+        )
 
 
 class PrometheusTestCase(MetricsTestCase):
@@ -151,9 +191,15 @@ class PrometheusTestCase(MetricsTestCase):
 
     ADDRESS = f"127.0.0.1:{PORT_BASE + 90}"
     VARIABLES = {
-        "__rate_interval": "1m", "job": "martlet", "instance": ".*", "topic": ".*", "group": ".*",
-        "kubernetes_namespace": "kafka", "strimzi_cluster_name": "martlet",
-        **dict.fromkeys(["consumergroup", "kafka_broker", "kraft_node", "kafka_topic", "kafka_partition"], ".*")}
+        "__rate_interval": "1m",
+        "job": "martlet",
+        "instance": ".*",
+        "topic": ".*",
+        "group": ".*",
+        "kubernetes_namespace": "kafka",
+        "strimzi_cluster_name": "martlet",
+        **dict.fromkeys(["consumergroup", "kafka_broker", "kraft_node", "kafka_topic", "kafka_partition"], ".*"),
+    }
 
     def setUp(self):
         self.cluster = Cluster(3, offsets_topic_num_partitions=3, group_initial_rebalance_delay_ms=0)
@@ -176,16 +222,33 @@ class PrometheusTestCase(MetricsTestCase):
         save(os.path.join(directory, "alerts.yaml"), alerts)
         configuration["global"] = {"scrape_interval": "2s", "evaluation_interval": "1s"}
         # The labels that docs/operations/monitoring.md lists for Strimzi's dashboards.
-        configuration["scrape_configs"][0]["static_configs"] = [{
-            "targets": [f"127.0.0.1:{self.cluster.http_port(number)}"],
-            "labels": {"namespace": "kafka", "container": "kafka", "strimzi_io_cluster": "martlet",
-                       "strimzi_io_name": "martlet-kafka", "kubernetes_pod_name": f"martlet-{number}"},
-        } for number in self.cluster.nodes]
+        configuration["scrape_configs"][0]["static_configs"] = [
+            {
+                "targets": [f"127.0.0.1:{self.cluster.http_port(number)}"],
+                "labels": {
+                    "namespace": "kafka",
+                    "container": "kafka",
+                    "strimzi_io_cluster": "martlet",
+                    "strimzi_io_name": "martlet-kafka",
+                    "kubernetes_pod_name": f"martlet-{number}",
+                },
+            }
+            for number in self.cluster.nodes
+        ]
         with open(os.path.join(directory, "prometheus.log"), "wb") as log:
             process = subprocess.Popen(
-                ["prometheus", "--config.file", save(os.path.join(directory, "prometheus.yaml"), configuration),
-                 "--storage.tsdb.path", os.path.join(directory, "tsdb"), "--web.listen-address", self.ADDRESS],
-                stdout=log, stderr=log)
+                [
+                    "prometheus",
+                    "--config.file",
+                    save(os.path.join(directory, "prometheus.yaml"), configuration),
+                    "--storage.tsdb.path",
+                    os.path.join(directory, "tsdb"),
+                    "--web.listen-address",
+                    self.ADDRESS,
+                ],
+                stdout=log,
+                stderr=log,
+            )
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
 
@@ -194,32 +257,48 @@ class PrometheusTestCase(MetricsTestCase):
         query = re.sub(r"\$(\w+)", lambda match: {**self.VARIABLES, **variables}[match[1]], query)
         try:
             with urllib.request.urlopen(
-                    f"http://{self.ADDRESS}/api/v1/query?{urllib.parse.urlencode({'query': query})}") as response:
+                f"http://{self.ADDRESS}/api/v1/query?{urllib.parse.urlencode({'query': query})}"
+            ) as response:
                 return json.load(response)["data"]["result"]
         except OSError as error:
             self.fail(f"{query}: {error}")
 
     def expect_data(self, all_queries, **variables):
-        self.eventually(lambda: self.assertEqual([each for each in all_queries if not self.query(each, **variables)], []))
+        self.eventually(
+            lambda: self.assertEqual([each for each in all_queries if not self.query(each, **variables)], [])
+        )
 
     def expect_alerts(self, *names):
         # The disk and the load of the test machine may cause these.
         query = 'ALERTS{alertstate="firing", alertname!~"MartletDiskNearlyFull|MartletEventLoopsBusy"}'
-        self.eventually(lambda: self.assertEqual(
-            {each["metric"]["alertname"] for each in self.query(query)}, {f"Martlet{name}" for name in names}))
+        self.eventually(
+            lambda: self.assertEqual(
+                {each["metric"]["alertname"] for each in self.query(query)}, {f"Martlet{name}" for name in names}
+            )
+        )
 
 
 class WithPrometheus(PrometheusTestCase):
     def test_every_query_of_the_dashboard_and_every_metric_of_the_alerts_returns_data(self):
         dashboard = load("dashboard.json")
         self.expect_data(queries(dashboard) + variable_queries(dashboard))
-        self.expect_data({name for rule in rules(load("alerts.yaml"))
-                          for name in re.findall(r"\b(?:kafka|martlet|process)_\w+", rule["expr"])})
+        self.expect_data(
+            {
+                name
+                for rule in rules(load("alerts.yaml"))
+                for name in re.findall(r"\b(?:kafka|martlet|process)_\w+", rule["expr"])
+            }
+        )
         with open(os.path.join(ROOT, "docs", "operations", "monitoring.md")) as file:
             self.expect_data(set(re.findall(r"`((?:kafka|martlet)_\w+)`", file.read())))
         # A sum over the cluster counts each partition once, under the single instance that kafka_exporter has.
-        self.expect_data(['sum(kafka_topic_partition_current_offset{instance="martlet", topic="orders"}) == 1',
-                          'count(kafka_consumergroup_lag{instance="martlet"}) == 1', "sum(kafka_brokers) == 3"])
+        self.expect_data(
+            [
+                'sum(kafka_topic_partition_current_offset{instance="martlet", topic="orders"}) == 1',
+                'count(kafka_consumergroup_lag{instance="martlet"}) == 1',
+                "sum(kafka_brokers) == 3",
+            ]
+        )
 
     def test_alerts_fire_for_a_stuck_consumer_and_for_dead_nodes(self):
         self.expect_data(["count(up == 1) == 3", "martlet_consumergroup_lag_seconds == 0"])

@@ -16,8 +16,10 @@ from confluent_kafka import Producer
 from cluster import Cluster, many_descriptors, run
 
 UNSHARE = ["unshare", "--map-root-user", "--net", "--mount", "--uts"]
-BRIDGE = ("mount -t tmpfs none /run && ip link set lo up && ip link add br0 type bridge && ip link set br0 up "
-          "&& ip addr add 10.78.0.100/24 dev br0 && ip addr add fd78::100/64 dev br0 nodad")
+BRIDGE = (
+    "mount -t tmpfs none /run && ip link set lo up && ip link add br0 type bridge && ip link set br0 up "
+    "&& ip addr add 10.78.0.100/24 dev br0 && ip addr add fd78::100/64 dev br0 nodad"
+)
 TIMEOUT = 120
 
 
@@ -30,12 +32,16 @@ def missing_namespaces():
     """Returns the reason why this machine cannot create the namespaces, or None if it can."""
     probe = subprocess.run(
         [*UNSHARE, "sh", "-c", f"{BRIDGE} && ip netns add n && ip link add v type veth peer name w netns n"],
-        capture_output=True, text=True, timeout=60)
+        capture_output=True,
+        text=True,
+        timeout=60,
+    )
     return probe.stderr.strip() if probe.returncode else None
 
 
 def in_namespaces(test):
     """Runs a test in a child process that has network, mount and UTS namespaces of its own."""
+
     @functools.wraps(test)
     def wrapper(self):
         if os.environ.get("MARTLET_TEST_ISOLATED"):
@@ -45,8 +51,12 @@ def in_namespaces(test):
             self.skipTest(f"This test needs root (or user namespaces), iproute2 and IPv6: {missing_namespaces()}")
         child = subprocess.run(
             [*UNSHARE, sys.executable, os.path.abspath(__file__), f"{type(self).__name__}.{test.__name__}"],
-            env={**os.environ, "MARTLET_TEST_ISOLATED": "1"}, capture_output=True, text=True)
+            env={**os.environ, "MARTLET_TEST_ISOLATED": "1"},
+            capture_output=True,
+            text=True,
+        )
         self.assertEqual(child.returncode, 0, child.stdout + child.stderr)
+
     return wrapper
 
 
@@ -78,6 +88,7 @@ class ClusterTest(unittest.TestCase):
         def sizes():
             described = self.tool("topics", "--describe", "--topic", topic, check=False).stdout
             return {len(isr.split(",")) for isr in re.findall(r"Isr: ([\d,]+)", described)}
+
         self.wait_for(lambda: sizes() == {size})
 
 
@@ -94,8 +105,10 @@ class Addresses(ClusterTest):
 
     def create_pods(self):
         for pod, addresses in self.PODS.items():
-            shell(f"ip netns add p{pod} && ip link add v{pod} type veth peer name eth0 netns p{pod} "
-                  f"&& ip link set v{pod} master br0 up && ip -n p{pod} link set eth0 up && ip -n p{pod} link set lo up")
+            shell(
+                f"ip netns add p{pod} && ip link add v{pod} type veth peer name eth0 netns p{pod} "
+                f"&& ip link set v{pod} master br0 up && ip -n p{pod} link set eth0 up && ip -n p{pod} link set lo up"
+            )
             for address in addresses:
                 suffix = "/64 dev eth0 nodad" if ":" in address else "/24 dev eth0"
                 shell(f"ip -n p{pod} addr add {address}{suffix}")
@@ -103,9 +116,15 @@ class Addresses(ClusterTest):
     def publish(self, pods, owners=(1, 2, 3, "client")):
         """Writes the hosts files of `owners`. A short host name resolves only on its own node."""
         for owner in owners:
-            write(self.hosts_file(owner), "127.0.0.1 localhost\n" + "".join(
-                f"{address} {self.name(number)}{f' kafka-{number}' if number == owner else ''}\n"
-                for number, pod in pods.items() for address in self.PODS[pod]))
+            write(
+                self.hosts_file(owner),
+                "127.0.0.1 localhost\n"
+                + "".join(
+                    f"{address} {self.name(number)}{f' kafka-{number}' if number == owner else ''}\n"
+                    for number, pod in pods.items()
+                    for address in self.PODS[pod]
+                ),
+            )
 
     def start_in(self, node, pod):
         setup = f'hostname kafka-{node.number} && mount --bind {self.hosts_file(node.number)} /etc/hosts && exec "$@"'
@@ -114,8 +133,14 @@ class Addresses(ClusterTest):
 
     def produce(self, prefix):
         values = [f"{prefix}-{index}" for index in range(30)]
-        self.tool("console-producer", "--topic", "t", "--property", "parse.key=true",
-                  input="".join(f"{value}\t{value}\n" for value in values))
+        self.tool(
+            "console-producer",
+            "--topic",
+            "t",
+            "--property",
+            "parse.key=true",
+            input="".join(f"{value}\t{value}\n" for value in values),
+        )
         return values
 
     @in_namespaces
@@ -138,8 +163,9 @@ class Addresses(ClusterTest):
         self.bootstrap = f"{self.name(1)}:9092"
         for node in nodes.values():
             self.wait_for(lambda: "Kafka Server started" in node.tail(1000))
-        self.wait_for(lambda: self.tool(
-            "topics", "--create", "--topic", "t", "--partitions", "6", check=False).returncode == 0)
+        self.wait_for(
+            lambda: self.tool("topics", "--create", "--topic", "t", "--partitions", "6", check=False).returncode == 0
+        )
         self.wait_for_isr(3)
         endpoints = self.tool("broker-api-versions").stdout
         for number in nodes:
@@ -172,9 +198,12 @@ class Addresses(ClusterTest):
 
     @in_namespaces
     def test_a_node_starts_in_a_small_container_without_ipv6_and_with_port_zero(self):
-        node = self.create(1, listeners="PLAINTEXT://[::]:0,CONTROLLER://0.0.0.0:9093",
-                           advertised_listeners="PLAINTEXT://127.0.0.1:0",
-                           controller_quorum_voters="1@127.0.0.1:9093")[1]
+        node = self.create(
+            1,
+            listeners="PLAINTEXT://[::]:0,CONTROLLER://0.0.0.0:9093",
+            advertised_listeners="PLAINTEXT://127.0.0.1:0",
+            controller_quorum_voters="1@127.0.0.1:9093",
+        )[1]
         node.write_config(http_listener=f"[::]:{self.cluster.http_port(1)}")
         write("/proc/sys/net/ipv6/conf/all/disable_ipv6", "1")
         online = os.path.join(self.cluster.directory, "online")
@@ -186,8 +215,9 @@ class Addresses(ClusterTest):
         port = self.wait_for(lambda: re.search(r"portAssigned.*port=(\d+)", node.tail(1000))).group(1)
         self.bootstrap = f"127.0.0.1:{port}"
         self.wait_for(lambda: f"{self.bootstrap} (id: 1" in self.tool("broker-api-versions").stdout)
-        names = subprocess.run(["cat", *glob.glob(f"/proc/{node.process.pid}/task/*/comm")],
-                               capture_output=True, text=True).stdout
+        names = subprocess.run(
+            ["cat", *glob.glob(f"/proc/{node.process.pid}/task/*/comm")], capture_output=True, text=True
+        ).stdout
         self.assertEqual(names.count("data-"), 2, names)
 
 
@@ -197,20 +227,25 @@ class Limits(ClusterTest):
         nodes[1].prefix = ["prlimit", f"--nofile={descriptors}"]
         self.cluster.start(TIMEOUT)
         self.bootstrap = f"127.0.0.1:{nodes[2].port}"
-        self.tool("topics", "--create", "--topic", "t", "--replica-assignment", "1:3,1:3",
-                  "--config", "min.insync.replicas=1")
+        self.tool(
+            "topics", "--create", "--topic", "t", "--replica-assignment", "1:3,1:3", "--config", "min.insync.replicas=1"
+        )
         self.wait_for_isr(2)
         nodes[3].kill()
         self.wait_for_isr(1)
 
         def isr_is_complete():
-            return re.search(r"underreplicatedpartitions\S* 0\b", nodes[1].metrics()) and "Server started" in nodes[3].tail()
+            return (
+                re.search(r"underreplicatedpartitions\S* 0\b", nodes[1].metrics())
+                and "Server started" in nodes[3].tail()
+            )
 
         def rejections():
             with contextlib.suppress(OSError):
                 return re.search(rf'martlet_connections_refused_total\S*"{reason}"\S* [1-9]', nodes[1].metrics())
 
         with many_descriptors(), contextlib.ExitStack() as flood:
+
             def connect(count):
                 for _ in range(count):
                     flood.enter_context(socket.create_connection(("127.0.0.1", nodes[1].port), timeout=30))
@@ -244,8 +279,15 @@ class Limits(ClusterTest):
         self.create(2, socket_request_max_bytes=limit, message_max_bytes=limit, min_insync_replicas=2)
         self.cluster.start(TIMEOUT)
         self.cluster.create_topic("t", 1, 2)
-        producer = Producer({"bootstrap.servers": self.bootstrap, "message.max.bytes": limit, "acks": "all",
-                             "enable.idempotence": True, "log_level": 0})
+        producer = Producer(
+            {
+                "bootstrap.servers": self.bootstrap,
+                "message.max.bytes": limit,
+                "acks": "all",
+                "enable.idempotence": True,
+                "log_level": 0,
+            }
+        )
         errors = []
         for value in (bytes(130 << 20), b"small"):
             producer.produce("t", value, on_delivery=lambda error, _: errors.append(error))

@@ -24,8 +24,16 @@ class LostQuorum(HealthCase):
         # An isolated leader closes the connections that request metadata, and the console then returns status 503.
         cluster = self.start(Cluster(3, leader_isolation_timeout_ms=-1))
         server = f"127.0.0.1:{cluster.port(1)}"
-        run("topics", "--bootstrap-server", server, "--create", "--topic", "t",
-            "--replica-assignment", "1:2:3,2:3:1,3:1:2")
+        run(
+            "topics",
+            "--bootstrap-server",
+            server,
+            "--create",
+            "--topic",
+            "t",
+            "--replica-assignment",
+            "1:2:3,2:3:1,3:1:2",
+        )
         console = ConsoleClient(cluster.http_port(1))
         page = console.wait("cluster", lambda page: [broker["state"] for broker in page["brokers"]] == ["up"] * 3)
         self.assertFalse(page["metadata"]["isStale"])

@@ -15,16 +15,20 @@ LIMIT = 180
 # A broker exports these metrics only when it uses dead-letter topics or client telemetry. The conformance tests
 # test_dead_letters and test_client_telemetry check them.
 FEATURE_METRICS = {
-    "martlet_share_dead_letters_dropped_total", "martlet_client_telemetry_dropped_points_total",
-    "kafka_client_producer_record_send_total"}
+    "martlet_share_dead_letters_dropped_total",
+    "martlet_client_telemetry_dropped_points_total",
+    "kafka_client_producer_record_send_total",
+}
 
 
 def masked(line):
     """Converts a line of output to a regex that accepts any numbers, any whitespace, and any text for an ellipsis."""
+
     def pattern(piece):
         if piece[0].isdigit():
             return r"\d+"
         return r"\s+" if piece[0].isspace() else ".*" if piece == "…" else re.escape(piece)
+
     return "".join(pattern(piece) for piece in re.findall(r"\d+|\s+|…|[^\d\s…]+", line))
 
 

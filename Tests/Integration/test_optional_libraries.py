@@ -9,8 +9,15 @@ from console_client import ConsoleClient
 from databases import eventually
 from standalone_worker import StandaloneWorker
 
-OPTIONAL = ["libpq.so.5", "libmariadb.so.3", "libsqlite3.so.0", "libcurl.so.4", "libmicrohttpd.so.12",
-            "libgssapi_krb5.so.2", "libedit.so.2"]
+OPTIONAL = [
+    "libpq.so.5",
+    "libmariadb.so.3",
+    "libsqlite3.so.0",
+    "libcurl.so.4",
+    "libmicrohttpd.so.12",
+    "libgssapi_krb5.so.2",
+    "libedit.so.2",
+]
 
 
 class WithoutOptionalLibraries(unittest.TestCase):
@@ -40,8 +47,10 @@ class WithoutOptionalLibraries(unittest.TestCase):
 
         topic = "--bootstrap-server", cluster.bootstrap, "--topic", "t"
         tool("console-producer", *topic, input="hello\n")
-        self.assertEqual(tool("console-consumer", *topic, "--partition", "0", "--offset", "0",
-                              "--max-messages", "1").stdout, "hello\n")
+        self.assertEqual(
+            tool("console-consumer", *topic, "--partition", "0", "--offset", "0", "--max-messages", "1").stdout,
+            "hello\n",
+        )
         self.assertRegex(cluster.nodes[1].tail(1_000), "WARN metricsListenerDisabled .*Install libmicrohttpd12")
         self.assertTrue(port_is_free(cluster.http_port(1)))
         self.assertIn("libcurl", tool("connect", "list", check=False).stderr)
@@ -51,8 +60,11 @@ class WithoutOptionalLibraries(unittest.TestCase):
         self.addCleanup(worker.kill)
         self.assertRaisesRegex(AssertionError, "libmicrohttpd", worker.start)
         worker.command[:2] = self.hiding(["libpq.so.5"])
-        status, body = worker.start().request("PUT", "/connectors/sink/config", {
-            "connector.class": "JdbcSink", "topics": "t", "connection.url": "jdbc:postgresql://127.0.0.1:1/shop"})
+        status, body = worker.start().request(
+            "PUT",
+            "/connectors/sink/config",
+            {"connector.class": "JdbcSink", "topics": "t", "connection.url": "jdbc:postgresql://127.0.0.1:1/shop"},
+        )
         self.assertEqual(status, 400)
         self.assertIn("libpq", body["message"])
 

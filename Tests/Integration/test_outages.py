@@ -23,8 +23,7 @@ class RunningTool:
         self.test = test
         self.errors = tempfile.TemporaryFile("a+")
         self.output = tempfile.TemporaryFile("a+")
-        self.process = subprocess.Popen(
-            [BINARY, *words], stdin=subprocess.PIPE, stdout=self.output, stderr=self.errors)
+        self.process = subprocess.Popen([BINARY, *words], stdin=subprocess.PIPE, stdout=self.output, stderr=self.errors)
         test.addCleanup(self.stop)
 
     def stop(self):
@@ -49,7 +48,8 @@ class RunningTool:
                 return
             self.test.assertFalse(
                 has_exited or time.monotonic() > deadline,
-                f"no {text!r} from {self.process.args}:\n{self.stdout}{self.stderr}")
+                f"no {text!r} from {self.process.args}:\n{self.stdout}{self.stderr}",
+            )
             time.sleep(0.02)
 
 
@@ -83,9 +83,16 @@ class Outages(unittest.TestCase):
         with open(offsets, "w") as file:
             file.write('{"partitions":[{"topic":"t","partition":0,"offset":0}],"version":1}')
         tools = {
-            name: RunningTool(self, name, *[offsets if word == "OFFSETS" else word for word in words],
-                              *self.server, "--command-config", os.devnull)
-            for name, words in CLUSTER_TOOLS.items()}
+            name: RunningTool(
+                self,
+                name,
+                *[offsets if word == "OFFSETS" else word for word in words],
+                *self.server,
+                "--command-config",
+                os.devnull,
+            )
+            for name, words in CLUSTER_TOOLS.items()
+        }
         # `migrate status` does not run the health check. It lists the unreadable quorum as a reason not to stop a node.
         migrate = tools.pop("migrate")
         migrate.wait_for("The state of the controller quorum could not be read", "stdout")
@@ -103,12 +110,21 @@ class Outages(unittest.TestCase):
         self.assertEqual(described.stdout.count("\tLeader: "), 3)
         self.assertIn("This metadata is stale", described.stderr)
         controller = RunningTool(
-            self, "metadata-quorum", "--bootstrap-controller",
-            f"127.0.0.1:{self.cluster.controller_port(1)}", "describe", "--status")
+            self,
+            "metadata-quorum",
+            "--bootstrap-controller",
+            f"127.0.0.1:{self.cluster.controller_port(1)}",
+            "describe",
+            "--status",
+        )
         controller.wait_for(NO_QUORUM)
         listed = subprocess.run(
-            [BINARY, "topics", *self.server, "--list"], capture_output=True, text=True, timeout=LIMIT,
-            env={**os.environ, "MARTLET_HEALTH_CHECK": "off"})
+            [BINARY, "topics", *self.server, "--list"],
+            capture_output=True,
+            text=True,
+            timeout=LIMIT,
+            env={**os.environ, "MARTLET_HEALTH_CHECK": "off"},
+        )
         self.assertEqual((listed.returncode, listed.stderr), (0, ""))
 
         for number in 2, 3:
@@ -121,8 +137,9 @@ class Outages(unittest.TestCase):
         self.cluster.create_topic("t")
         producer = self.tool("console-producer", "--topic", "t")
         os.write(producer.process.stdin.fileno(), b"first\n")
-        self.tool("console-consumer", "--topic", "t", "--partition", "0", "--offset", "earliest",
-                  "--max-messages", "1").wait_for("first", "stdout")
+        self.tool(
+            "console-consumer", "--topic", "t", "--partition", "0", "--offset", "earliest", "--max-messages", "1"
+        ).wait_for("first", "stdout")
         self.cluster.nodes[1].kill()
         os.write(producer.process.stdin.fileno(), b"second\nthird\n")
         producer.wait_for("No broker is reachable.")
@@ -138,8 +155,18 @@ class Outages(unittest.TestCase):
         run(*create, "pair", "--replica-assignment", "1:3")
         run(*create, "safe", "--replica-assignment", "1:2:3")
         run("console-producer", *self.server, "--topic", "safe", input="a\nb\nc\n")
-        run("consumer-groups", *self.server, "--reset-offsets", "--group", "g", "--topic", "safe",
-            "--to-offset", "1", "--execute")
+        run(
+            "consumer-groups",
+            *self.server,
+            "--reset-offsets",
+            "--group",
+            "g",
+            "--topic",
+            "safe",
+            "--to-offset",
+            "1",
+            "--execute",
+        )
         healthy, code = self.status("healthy")
         self.assertEqual((code, [node["state"] for node in healthy["nodes"]]), (0, ["up"] * 3))
         self.assertEqual([(group["group"], group["lag"]) for group in healthy["laggingGroups"]], [("g", 2)])
@@ -150,8 +177,7 @@ class Outages(unittest.TestCase):
 
         producer = self.tool("console-producer", "--topic", "pair")
         self.cluster.nodes[3].pause()
-        frozen = RunningTool(
-            self, "topics", "--list", "--bootstrap-server", f"127.0.0.1:{self.cluster.port(3)}")
+        frozen = RunningTool(self, "topics", "--list", "--bootstrap-server", f"127.0.0.1:{self.cluster.port(3)}")
         producer.wait_for("pair-0: fewer replicas in sync than min.insync.replicas")
         self.assertIn("Broker 3 is fenced", producer.stderr)
         self.assertNotIn("single-0", producer.stderr)
@@ -162,7 +188,8 @@ class Outages(unittest.TestCase):
         states = {entry["topic"]: entry["state"] for entry in broken["underReplicatedPartitions"]}
         self.assertEqual(
             (code, states["single"], states["pair"], states["safe"]),
-            (3, "offline", "under-min-isr", "under-replicated"))
+            (3, "offline", "under-min-isr", "under-replicated"),
+        )
         run("topics", *self.server, "--delete", "--topic", "single,pair")
         self.assertEqual(self.status("degraded")[1], 2)
 

@@ -55,13 +55,15 @@ class PackageTests(Page):
         consumed = self.shell(
             f"{tools}/kafka-topics.sh --create {topic}\n"
             f"echo hello | {tools}/kafka-console-producer.sh {topic}\n"
-            f"{tools}/kafka-console-consumer.sh {topic} --from-beginning --max-messages 1\n")
+            f"{tools}/kafka-console-consumer.sh {topic} --from-beginning --max-messages 1\n"
+        )
         self.assertEqual(consumed, "Created topic events.\nhello\n")
 
     def test_sha256_checksums_match_the_tarball_and_the_debian_package(self):
         self.assertEqual(
             output_of("sha256sum", "--check", "SHA256SUMS", cwd=self.dist).splitlines(),
-            [f"{os.path.basename(path)}: OK" for path in (self.tarball, self.package)])
+            [f"{os.path.basename(path)}: OK" for path in (self.tarball, self.package)],
+        )
 
     def test_tarball_has_kafka_layout_and_runs_the_quickstart(self):
         (block,) = blocks("docs/install.md")["Tarball"]
@@ -75,8 +77,8 @@ class PackageTests(Page):
         for path in "man/man1/martlet-topics.1", "bash-completion/completions/martlet":
             self.assertNotEqual(read(home, "share", path), "")
         self.assertNotRegex(
-            output_of("readelf", "--sections", "--wide", os.path.join(home, "bin", "martlet")),
-            r"\.symtab|\.debug_info")
+            output_of("readelf", "--sections", "--wide", os.path.join(home, "bin", "martlet")), r"\.symtab|\.debug_info"
+        )
         config = os.path.join(home, "config", "server.properties")
         self.write_test_config(config, config)
         self.assert_broker_serves_records(start, f"{home}/bin")
@@ -111,7 +113,8 @@ class PackageTests(Page):
             # systemd-analyze checks that the program exists.
             file.write(read(self.root, "lib/systemd/system/martlet.service").replace("=/usr/", f"={self.root}/usr/"))
         done = subprocess.run(
-            ["systemd-analyze", "verify", "--man=no", unit], capture_output=True, text=True, timeout=TIMEOUT)
+            ["systemd-analyze", "verify", "--man=no", unit], capture_output=True, text=True, timeout=TIMEOUT
+        )
         self.assertEqual(done.returncode, 0, done.stderr)
         # An unknown setting causes only a warning.
         self.assertNotIn("martlet.service", done.stderr)

@@ -31,14 +31,20 @@ class Writer(threading.Thread):
         key = self.random.randrange(self.keys)
         if self.random.random() < 0.2:
             return f"DELETE FROM items WHERE id = {key};"
-        return (f"INSERT INTO items (id, version) VALUES ({key}, nextval('versions')) "
-                "ON CONFLICT (id) DO UPDATE SET version = EXCLUDED.version;")
+        return (
+            f"INSERT INTO items (id, version) VALUES ({key}, nextval('versions')) "
+            "ON CONFLICT (id) DO UPDATE SET version = EXCLUDED.version;"
+        )
 
     def run(self):
         while not self.stopping.wait(0.02):
             # A failure is expected while a test has the server down.
-            done = subprocess.run(self.postgres.client(self.database), text=True, capture_output=True,
-                                  input="\n".join(self.statement() for _ in range(20)))
+            done = subprocess.run(
+                self.postgres.client(self.database),
+                text=True,
+                capture_output=True,
+                input="\n".join(self.statement() for _ in range(20)),
+            )
             self.rounds += done.returncode == 0
 
     def wait_for_rounds(self, count=3):
@@ -60,12 +66,15 @@ class CaptureTestCase(WorkerTestCase):
         self.name, self.topic = name, f"{name}.public.items"
         self.postgres.sql(f"CREATE DATABASE {name}")
         self.sql(f"{setup} INSERT INTO items (id) SELECT generate_series(1, {rows})")
-        self.config = {**self.postgres.debezium_settings(name), "status.update.interval.ms": "200",
-                       "key.converter": "org.apache.kafka.connect.json.JsonConverter",
-                       "key.converter.schemas.enable": "false",
-                       "value.converter": "org.apache.kafka.connect.json.JsonConverter",
-                       "value.converter.schemas.enable": "false",
-                       **{key.replace("_", "."): str(value) for key, value in settings.items()}}
+        self.config = {
+            **self.postgres.debezium_settings(name),
+            "status.update.interval.ms": "200",
+            "key.converter": "org.apache.kafka.connect.json.JsonConverter",
+            "key.converter.schemas.enable": "false",
+            "value.converter": "org.apache.kafka.connect.json.JsonConverter",
+            "value.converter.schemas.enable": "false",
+            **{key.replace("_", "."): str(value) for key, value in settings.items()},
+        }
 
     def start(self):
         self.create(self.name, self.config)
@@ -89,8 +98,10 @@ class CaptureTestCase(WorkerTestCase):
         return json.dumps(self.worker.request("GET", f"/connectors/{name or self.name}/status")[1])
 
     def wait_for_status(self, *texts, name=None):
-        eventually(lambda: all(json.dumps(text)[1:-1] in self.status(name) for text in texts),
-                   lambda: f"{texts} in {self.status(name)}")
+        eventually(
+            lambda: all(json.dumps(text)[1:-1] in self.status(name) for text in texts),
+            lambda: f"{texts} in {self.status(name)}",
+        )
 
     def slot(self, column):
         return self.sql(f"SELECT {column} FROM pg_replication_slots WHERE slot_name = '{self.name}'")[0][0]
@@ -144,20 +155,34 @@ class Snapshots(CaptureTestCase):
 
     def test_initial_snapshot_resumes_after_a_crash_and_shows_progress(self):
         # The query stalls at a row while the table `gate` has one. Padding makes the server flush its output.
-        self.prepare("resume", rows=3000, max_batch_size=100, table_include_list="public.items", setup=ITEMS + """
+        self.prepare(
+            "resume",
+            rows=3000,
+            max_batch_size=100,
+            table_include_list="public.items",
+            setup=ITEMS
+            + """
             CREATE SEQUENCE gate; ALTER TABLE items ADD padding text DEFAULT repeat('x', 50);
             CREATE FUNCTION stall(id int) RETURNS bool LANGUAGE plpgsql STABLE AS $$ BEGIN
                 WHILE id = 2000 AND NOT (SELECT is_called FROM gate) LOOP PERFORM pg_sleep(0.05); END LOOP;
-                RETURN true; END $$;""", snapshot_select_statement_overrides="public.items",
+                RETURN true; END $$;""",
+            snapshot_select_statement_overrides="public.items",
             snapshot_select_statement_overrides_public_items="SELECT * FROM items WHERE stall(id)",
-            database_initial_statements="SET enable_sort = off")
+            database_initial_statements="SET enable_sort = off",
+        )
         self.start()
-        self.wait(lambda: json.loads(self.worker.offset("resume").get("snapshot_requests", '[{"rows": 0}]'))[0]["rows"]
-                  > 1000, "a part of the snapshot")
+        self.wait(
+            lambda: (
+                json.loads(self.worker.offset("resume").get("snapshot_requests", '[{"rows": 0}]'))[0]["rows"] > 1000
+            ),
+            "a part of the snapshot",
+        )
         self.assertIn("initial snapshot of public.items", self.status())
         self.worker.kill()
-        self.sql("DELETE FROM items WHERE id IN (1, 2500); UPDATE items SET version = 1 WHERE id IN (2, 2501);"
-                 "UPDATE items SET version = 2 WHERE id = 2501; SELECT nextval('gate')")
+        self.sql(
+            "DELETE FROM items WHERE id IN (1, 2500); UPDATE items SET version = 1 WHERE id IN (2, 2501);"
+            "UPDATE items SET version = 2 WHERE id = 2501; SELECT nextval('gate')"
+        )
         self.worker.start()
         self.start()
         self.assert_converges()
@@ -165,8 +190,14 @@ class Snapshots(CaptureTestCase):
         self.assert_versions_never_decrease()
 
     def test_incremental_snapshot_interleaves_with_the_stream_and_survives_a_restart(self):
-        self.prepare("chunks", setup=ITEMS + SIGNALS, rows=3000, snapshot_mode="no_data",
-                     signal_data_collection="public.signals", incremental_snapshot_chunk_size=20)
+        self.prepare(
+            "chunks",
+            setup=ITEMS + SIGNALS,
+            rows=3000,
+            snapshot_mode="no_data",
+            signal_data_collection="public.signals",
+            incremental_snapshot_chunk_size=20,
+        )
         self.start_streaming()
         writer = self.start_writer(3000)
         self.sql("""INSERT INTO signals (type, data) VALUES ('execute-snapshot', 'not JSON'),
@@ -185,8 +216,14 @@ class Snapshots(CaptureTestCase):
         self.assertEqual(len(reads), len({event["after"]["id"] for event in reads}))
 
     def test_paused_snapshot_waits_and_its_filter_selects_rows(self):
-        self.prepare("pause", setup=ITEMS + SIGNALS, rows=50, snapshot_mode="no_data",
-                     signal_data_collection="public.signals", incremental_snapshot_chunk_size=5)
+        self.prepare(
+            "pause",
+            setup=ITEMS + SIGNALS,
+            rows=50,
+            snapshot_mode="no_data",
+            signal_data_collection="public.signals",
+            incremental_snapshot_chunk_size=5,
+        )
         self.start_streaming()
         self.sql("""INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{"data-collections": ["public.items"],
             "additional-conditions": [{"data-collection": "public.items", "filter": "id <= 10"}]}'),
@@ -198,12 +235,15 @@ class Snapshots(CaptureTestCase):
         self.assertEqual([event["after"]["id"] for event in self.events()], [99, *range(1, 11)])
 
     def test_snapshot_waits_for_a_streamed_transaction_that_is_not_yet_visible(self):
-        self.prepare("invisible", setup=ITEMS + SIGNALS, rows=2, snapshot_mode="no_data",
-                     signal_data_collection="public.signals")
+        self.prepare(
+            "invisible", setup=ITEMS + SIGNALS, rows=2, snapshot_mode="no_data", signal_data_collection="public.signals"
+        )
         self.start_streaming()
         # A commit that waits for an absent standby is in the WAL, but other transactions do not see it.
-        self.sql("ALTER SYSTEM SET synchronous_commit = local; ALTER SYSTEM SET synchronous_standby_names = absent;"
-                 "SELECT pg_reload_conf()")
+        self.sql(
+            "ALTER SYSTEM SET synchronous_commit = local; ALTER SYSTEM SET synchronous_standby_names = absent;"
+            "SELECT pg_reload_conf()"
+        )
         self.addCleanup(self.sql, "ALTER SYSTEM RESET ALL; SELECT pg_reload_conf()")
         waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
         self.sql("CHECKPOINT")  # The checkpointer activates the new standby names before it completes this.
@@ -216,15 +256,22 @@ class Snapshots(CaptureTestCase):
         self.sql(f"SELECT pg_cancel_backend(pid) {waiting}")
         update.join()
         self.wait(lambda: len(self.events()) == 4, "the snapshot")
-        self.assertEqual([(event["op"], event["after"]["version"]) for event in self.events()],
-                         [("u", 1), ("u", 1), ("r", 1), ("r", 1)])
+        self.assertEqual(
+            [(event["op"], event["after"]["version"]) for event in self.events()],
+            [("u", 1), ("u", 1), ("r", 1), ("r", 1)],
+        )
 
     def test_partitions_use_the_topic_of_their_root_in_snapshot_and_stream(self):
-        self.prepare("parted", rows=4, publish_via_partition_root="true", setup="""
+        self.prepare(
+            "parted",
+            rows=4,
+            publish_via_partition_root="true",
+            setup="""
             CREATE TABLE items (id int PRIMARY KEY, version int DEFAULT 0,
                 twice int GENERATED ALWAYS AS (id * 2) STORED) PARTITION BY HASH (id);
             CREATE TABLE even PARTITION OF items FOR VALUES WITH (MODULUS 2, REMAINDER 0);
-            CREATE TABLE odd PARTITION OF items FOR VALUES WITH (MODULUS 2, REMAINDER 1);""")
+            CREATE TABLE odd PARTITION OF items FOR VALUES WITH (MODULUS 2, REMAINDER 1);""",
+        )
         self.start_streaming()
         self.sql("UPDATE items SET version = 1")
         self.assert_converges()
@@ -232,9 +279,16 @@ class Snapshots(CaptureTestCase):
         self.assertEqual([list(event["after"]) for event in self.events()], [["id", "version"]] * 8)
 
     def test_row_level_security_fails_the_snapshot_instead_of_hiding_rows(self):
-        self.prepare("secured", rows=1, database_user="limited", database_password="pw", setup=ITEMS + """
+        self.prepare(
+            "secured",
+            rows=1,
+            database_user="limited",
+            database_password="pw",
+            setup=ITEMS
+            + """
             CREATE ROLE limited LOGIN REPLICATION PASSWORD 'pw'; GRANT SELECT ON items TO limited;
-            CREATE PUBLICATION dbz_publication FOR ALL TABLES; ALTER TABLE items ENABLE ROW LEVEL SECURITY;""")
+            CREATE PUBLICATION dbz_publication FOR ALL TABLES; ALTER TABLE items ENABLE ROW LEVEL SECURITY;""",
+        )
         self.start()
         self.assertIn("row-level security", eventually(lambda: self.worker.failure("secured"), "the task to fail"))
         self.sql("ALTER ROLE limited BYPASSRLS")
@@ -251,7 +305,9 @@ class Streaming(CaptureTestCase):
     def test_slot_advances_while_only_another_database_changes(self):
         self.prepare("quiet")
         self.start_streaming()
-        (end,), = self.postgres.sql("CREATE TABLE busy AS SELECT generate_series(1, 5000); SELECT pg_current_wal_lsn()")
+        ((end,),) = self.postgres.sql(
+            "CREATE TABLE busy AS SELECT generate_series(1, 5000); SELECT pg_current_wal_lsn()"
+        )
         self.wait(lambda: self.slot(f"confirmed_flush_lsn >= '{end}'") == "t", "the slot to advance")
         self.assertEqual(self.reader.topics("quiet."), [])
         # The offset has advanced with the slot, so a restart finds no gap.
@@ -285,8 +341,14 @@ class Streaming(CaptureTestCase):
         self.assert_converges()
         sources = [event["source"] for event in self.events()]
         self.assertEqual(len({source["lsn"] for source in sources}), 1)
-        debezium = {"lsn": sources[0]["lsn"], "lsn_proc": sources[0]["lsn"], "lsn_commit": start,
-                    "txId": sources[0]["txId"], "messageType": "INSERT", "ts_usec": 1}
+        debezium = {
+            "lsn": sources[0]["lsn"],
+            "lsn_proc": sources[0]["lsn"],
+            "lsn_commit": start,
+            "txId": sources[0]["txId"],
+            "messageType": "INSERT",
+            "ts_usec": 1,
+        }
         for offset, expected in (({**debezium, "lsn_events": 3}, [4, 5]), (debezium, [2, 3, 4, 5])):
             self.stop_connector()
             count = len(self.events())
@@ -298,8 +360,9 @@ class Streaming(CaptureTestCase):
 
     def test_missing_or_advanced_slot_fails_the_task_until_a_snapshot_is_allowed(self):
         for name, action, message in (
-                ("dropped", "pg_drop_replication_slot('dropped')", "does not exist"),
-                ("advanced", "pg_replication_slot_advance('advanced', pg_current_wal_lsn())", "ahead of the offset")):
+            ("dropped", "pg_drop_replication_slot('dropped')", "does not exist"),
+            ("advanced", "pg_replication_slot_advance('advanced', pg_current_wal_lsn())", "ahead of the offset"),
+        ):
             with self.subTest(name):
                 self.prepare(name)
                 self.start_streaming()
@@ -316,15 +379,21 @@ class Streaming(CaptureTestCase):
         self.prepare("older", setup=ITEMS + "ALTER TABLE items ADD note text, ADD gone int;")
         self.start_streaming()
         self.stop_connector()
-        self.sql("INSERT INTO items VALUES (1, 0, NULL, 7); UPDATE items SET note = 'n';"
-                 "ALTER TABLE items ALTER note SET NOT NULL, DROP gone")
+        self.sql(
+            "INSERT INTO items VALUES (1, 0, NULL, 7); UPDATE items SET note = 'n';"
+            "ALTER TABLE items ALTER note SET NOT NULL, DROP gone"
+        )
         self.resume_connector()
         self.wait(lambda: len(self.events()) == 2, "the changes")
         self.assertEqual(self.events()[0]["after"], {"id": 1, "version": 0, "note": None, "gone": 7})
 
     def test_value_outside_its_schema_fails_the_task_or_becomes_null(self):
-        self.prepare("outside", setup=ITEMS + "ALTER TABLE items ADD n numeric(5,2) NOT NULL DEFAULT 'NaN';", rows=1,
-                     event_converting_failure_handling_mode="fail")
+        self.prepare(
+            "outside",
+            setup=ITEMS + "ALTER TABLE items ADD n numeric(5,2) NOT NULL DEFAULT 'NaN';",
+            rows=1,
+            event_converting_failure_handling_mode="fail",
+        )
         self.start()
         self.assertIn("public.items.n", eventually(lambda: self.worker.failure("outside"), "the task to fail"))
         self.worker.create("outside", {**self.config, "event.converting.failure.handling.mode": "warn"})
@@ -333,9 +402,16 @@ class Streaming(CaptureTestCase):
         self.assertIn("valueReplacedByNull", self.worker.log())
 
     def test_filtered_publication_replica_identity_and_heartbeats(self):
-        self.prepare("options", setup=ITEMS + "CREATE TABLE other (n int);", rows=1, table_include_list="public.items",
-                     publication_autocreate_mode="filtered", replica_identity_autoset_values="public.items:FULL",
-                     heartbeat_interval_ms=100, heartbeat_action_query="INSERT INTO other VALUES (1)")
+        self.prepare(
+            "options",
+            setup=ITEMS + "CREATE TABLE other (n int);",
+            rows=1,
+            table_include_list="public.items",
+            publication_autocreate_mode="filtered",
+            replica_identity_autoset_values="public.items:FULL",
+            heartbeat_interval_ms=100,
+            heartbeat_action_query="INSERT INTO other VALUES (1)",
+        )
         self.start_streaming()
         self.sql("UPDATE items SET version = 1")
         self.assert_converges()
@@ -346,11 +422,14 @@ class Streaming(CaptureTestCase):
 
     def test_invalid_settings_are_rejected_with_their_cause(self):
         self.prepare("invalid")
-        for change, message in (({"database.password": "wrong-secret"}, "password authentication failed"),
-                                ({"database.dbname": "absent"}, "does not exist"),
-                                ({"database.sslmode": "require"}, "TLS mode"), ({"plugin.name": "x"}, "Only pgoutput"),
-                                ({"table.include.list": "("}, "regular expression"),
-                                ({"column.mask.hash.MD2.with.salt.x": "a"}, "does not support")):
+        for change, message in (
+            ({"database.password": "wrong-secret"}, "password authentication failed"),
+            ({"database.dbname": "absent"}, "does not exist"),
+            ({"database.sslmode": "require"}, "TLS mode"),
+            ({"plugin.name": "x"}, "Only pgoutput"),
+            ({"table.include.list": "("}, "regular expression"),
+            ({"column.mask.hash.MD2.with.salt.x": "a"}, "does not support"),
+        ):
             status, body = self.worker.request("PUT", "/connectors/invalid/config", {**self.config, **change})
             self.assertEqual(status, 400, change)
             self.assertIn(message, body["message"])
@@ -377,8 +456,14 @@ class Security(CaptureTestCase):
 class ExactlyOnce(CaptureTestCase):
     @classmethod
     def make_worker(cls):
-        return distributed_worker(cls.cluster, cls.directory, cls.cluster.port_base + 60, "once",
-                                  exactly_once_source_support="enabled", session_timeout_ms=6000)
+        return distributed_worker(
+            cls.cluster,
+            cls.directory,
+            cls.cluster.port_base + 60,
+            "once",
+            exactly_once_source_support="enabled",
+            session_timeout_ms=6000,
+        )
 
     def test_no_event_repeats_when_the_worker_is_killed_during_snapshot_and_transaction(self):
         self.prepare("once", rows=10_000, exactly_once_support="required", max_batch_size=50)
@@ -390,26 +475,42 @@ class ExactlyOnce(CaptureTestCase):
                 self.assert_converges()
                 self.sql("UPDATE items SET version = 1")
         self.assert_converges()
-        self.assertEqual([(event["op"], event["after"]["id"]) for event in self.events()],
-                         [(op, key) for op in "ru" for key in range(1, 10_001)])
+        self.assertEqual(
+            [(event["op"], event["after"]["id"]) for event in self.events()],
+            [(op, key) for op in "ru" for key in range(1, 10_001)],
+        )
         self.assertRegex(self.worker.log(), r"snapshotStarted.* rowsDone=[1-9]")
 
 
 class Replication(CaptureTestCase):
     def test_sql_sink_mirrors_a_table_while_worker_broker_and_database_are_killed(self):
-        table = ITEMS + """ALTER TABLE items ADD day date DEFAULT '2020-02-29', ADD at timestamp DEFAULT now(),
+        table = (
+            ITEMS
+            + """ALTER TABLE items ADD day date DEFAULT '2020-02-29', ADD at timestamp DEFAULT now(),
             ADD zoned timestamptz DEFAULT now(), ADD amount numeric DEFAULT 1.25, ADD tags text[] DEFAULT '{a,"b c"}',
             ADD large text; ALTER TABLE items ALTER large SET STORAGE EXTERNAL;"""
-        self.prepare("origin", setup=table, rows=200, key_converter_schemas_enable="true",
-                     value_converter_schemas_enable="true")
+        )
+        self.prepare(
+            "origin", setup=table, rows=200, key_converter_schemas_enable="true", value_converter_schemas_enable="true"
+        )
         self.sql("UPDATE items SET large = repeat(md5(id::text), 100)")
         self.postgres.sql("CREATE DATABASE mirror")
         self.postgres.sql(table, "mirror")
-        sink = {"connector.class": "JdbcSink", **self.postgres.jdbc_settings("mirror"), "topics": self.topic,
-                "table.name.format": "items", "insert.mode": "upsert", "pk.mode": "record_key", "max.retries": "100",
-                "delete.enabled": "true", "auto.evolve": "true", "retry.backoff.ms": "200", "transforms": "t",
-                "transforms.t.type": "io.debezium.transforms.ExtractNewRecordState",
-                "consumer.override.session.timeout.ms": "6000"}
+        sink = {
+            "connector.class": "JdbcSink",
+            **self.postgres.jdbc_settings("mirror"),
+            "topics": self.topic,
+            "table.name.format": "items",
+            "insert.mode": "upsert",
+            "pk.mode": "record_key",
+            "max.retries": "100",
+            "delete.enabled": "true",
+            "auto.evolve": "true",
+            "retry.backoff.ms": "200",
+            "transforms": "t",
+            "transforms.t.type": "io.debezium.transforms.ExtractNewRecordState",
+            "consumer.override.session.timeout.ms": "6000",
+        }
         self.start_streaming()
         self.create("mirror", sink)
         writer = self.start_writer(300)
@@ -431,8 +532,11 @@ class Replication(CaptureTestCase):
         writer.stop()
         query = "SELECT * FROM items ORDER BY id"
         expected = self.sql(query)
-        eventually(lambda: self.postgres.sql(query, "mirror") == expected,
-                   lambda: f"equal tables: {self.worker.failure('mirror')}\n{self.worker.log()[-2000:]}", 240)
+        eventually(
+            lambda: self.postgres.sql(query, "mirror") == expected,
+            lambda: f"equal tables: {self.worker.failure('mirror')}\n{self.worker.log()[-2000:]}",
+            240,
+        )
 
 
 class WorkerCluster(CaptureTestCase):
@@ -442,9 +546,16 @@ class WorkerCluster(CaptureTestCase):
 
     @classmethod
     def make_worker(cls, number=0):
-        return distributed_worker(cls.cluster, cls.directory, cls.cluster.port_base + 60 + number, "cluster",
-                                  exactly_once_source_support="enabled", session_timeout_ms=6000,
-                                  task_restart_backoff_ms=200, task_restart_backoff_max_ms=2000)
+        return distributed_worker(
+            cls.cluster,
+            cls.directory,
+            cls.cluster.port_base + 60 + number,
+            "cluster",
+            exactly_once_source_support="enabled",
+            session_timeout_ms=6000,
+            task_restart_backoff_ms=200,
+            task_restart_backoff_max_ms=2000,
+        )
 
     @classmethod
     def setUpClass(cls):
@@ -455,29 +566,58 @@ class WorkerCluster(CaptureTestCase):
 
     def test_every_worker_reports_the_progress_of_a_snapshot(self):
         # The query stalls at a row. Padding makes the server flush the rows before it.
-        self.prepare("progress", rows=3000, max_batch_size=100, setup=ITEMS + """
+        self.prepare(
+            "progress",
+            rows=3000,
+            max_batch_size=100,
+            setup=ITEMS
+            + """
             ALTER TABLE items ADD padding text DEFAULT repeat('x', 50);
             CREATE FUNCTION stall(id int) RETURNS bool LANGUAGE plpgsql STABLE AS $$ BEGIN
                 IF id = 2000 THEN PERFORM pg_sleep(600); END IF; RETURN true; END $$;""",
-            snapshot_select_statement_overrides="public.items", database_initial_statements="SET enable_sort = off",
-            snapshot_select_statement_overrides_public_items="SELECT * FROM items WHERE stall(id)")
+            snapshot_select_statement_overrides="public.items",
+            database_initial_statements="SET enable_sort = off",
+            snapshot_select_statement_overrides_public_items="SELECT * FROM items WHERE stall(id)",
+        )
         self.start()
         for worker in self.workers:
-            self.wait(lambda: re.search(r"initial snapshot of public.items: 1\d\d\d",
-                                        run("connect", "--url", worker.url, "status", self.name).stdout), "progress")
+            self.wait(
+                lambda: re.search(
+                    r"initial snapshot of public.items: 1\d\d\d",
+                    run("connect", "--url", worker.url, "status", self.name).stdout,
+                ),
+                "progress",
+            )
 
     def test_the_tables_are_equal_and_no_event_repeats_after_workers_brokers_and_databases_are_killed(self):
-        self.prepare("origin", rows=200, exactly_once_support="required", key_converter_schemas_enable="true",
-                     value_converter_schemas_enable="true")
+        self.prepare(
+            "origin",
+            rows=200,
+            exactly_once_support="required",
+            key_converter_schemas_enable="true",
+            value_converter_schemas_enable="true",
+        )
         target = PostgreSQL(self.cluster.port_base + 51)
         self.addCleanup(target.stop)
         target.sql(ITEMS)
         self.start_streaming()
-        self.create("mirror", {
-            "connector.class": "JdbcSink", **target.jdbc_settings(), "topics": self.topic, "table.name.format": "items",
-            "insert.mode": "upsert", "pk.mode": "record_key", "delete.enabled": "true", "auto.evolve": "true",
-            "retry.backoff.ms": "200", "transforms": "t", "transforms.t.type": "ExtractNewRecordState",
-            "consumer.override.isolation.level": "read_committed"})
+        self.create(
+            "mirror",
+            {
+                "connector.class": "JdbcSink",
+                **target.jdbc_settings(),
+                "topics": self.topic,
+                "table.name.format": "items",
+                "insert.mode": "upsert",
+                "pk.mode": "record_key",
+                "delete.enabled": "true",
+                "auto.evolve": "true",
+                "retry.backoff.ms": "200",
+                "transforms": "t",
+                "transforms.t.type": "ExtractNewRecordState",
+                "consumer.override.isolation.level": "read_committed",
+            },
+        )
         writer = self.start_writer(300)
         victims = [*self.workers, *self.cluster.nodes.values(), self.postgres, target]
         random.Random(int(os.environ.get("SEED", 1))).shuffle(victims)
@@ -497,8 +637,11 @@ class WorkerCluster(CaptureTestCase):
         query = "SELECT * FROM items ORDER BY id"
         expected = self.sql(query)
         eventually(lambda: target.sql(query) == expected, self.logs, 240)
-        changes = [(event["op"], event["source"]["lsn"], (event["after"] or event["before"])["id"])
-                   for event in self.reader.payloads(self.topic) if event]
+        changes = [
+            (event["op"], event["source"]["lsn"], (event["after"] or event["before"])["id"])
+            for event in self.reader.payloads(self.topic)
+            if event
+        ]
         self.assertEqual(changes[-1][2], -1)
         self.assertEqual(len(changes), len(set(changes)))
 

@@ -6,9 +6,16 @@ from test_postgres_capture import ITEMS, CaptureTestCase
 
 class Settings(CaptureTestCase):
     def test_a_configuration_for_debezium_1_is_translated(self):
-        self.prepare("earlier", rows=1, table_whitelist="public.items", column_blacklist="public.items.version",
-                     database_server_name="earlier", snapshot_mode="exported", truncate_handling_mode="include",
-                     setup=ITEMS + "CREATE TABLE hidden (id int PRIMARY KEY); INSERT INTO hidden VALUES (1);")
+        self.prepare(
+            "earlier",
+            rows=1,
+            table_whitelist="public.items",
+            column_blacklist="public.items.version",
+            database_server_name="earlier",
+            snapshot_mode="exported",
+            truncate_handling_mode="include",
+            setup=ITEMS + "CREATE TABLE hidden (id int PRIMARY KEY); INSERT INTO hidden VALUES (1);",
+        )
         del self.config["topic.prefix"]
         self.start_streaming()
         self.sql("TRUNCATE items")
@@ -18,12 +25,18 @@ class Settings(CaptureTestCase):
         self.assertNotIn("warnings", self.status())
 
     def test_settings_without_effect_are_warnings(self):
-        self.prepare("leftover", rows=1, table_whitelist="public.other", signal_enabled_channels="source,kafka",
-                     column_mask_with_3_chars="public.items.version")
+        self.prepare(
+            "leftover",
+            rows=1,
+            table_whitelist="public.other",
+            signal_enabled_channels="source,kafka",
+            column_mask_with_3_chars="public.items.version",
+        )
         self.start_streaming()
         self.assert_converges()
-        self.wait_for_status("table.whitelist is ignored", "signal.enabled.channels is ignored",
-                             "version is not masked")
+        self.wait_for_status(
+            "table.whitelist is ignored", "signal.enabled.channels is ignored", "version is not masked"
+        )
 
     def test_filters_that_match_nothing_are_a_warning_until_a_table_matches(self):
         self.prepare("unmatched", table_include_list="items,public.later")
@@ -34,11 +47,19 @@ class Settings(CaptureTestCase):
         self.assertNotIn("captures nothing", self.status())
 
     def test_names_each_missing_privilege_and_continues_after_it_is_granted(self):
-        self.prepare("denied", rows=1, database_user="reader", database_password="pw-1",
-                     setup=ITEMS + "CREATE ROLE reader LOGIN PASSWORD 'pw-1';")
+        self.prepare(
+            "denied",
+            rows=1,
+            database_user="reader",
+            database_password="pw-1",
+            setup=ITEMS + "CREATE ROLE reader LOGIN PASSWORD 'pw-1';",
+        )
         self.start()
-        for statement in ('ALTER ROLE "reader" REPLICATION', 'CREATE PUBLICATION "dbz_publication" FOR ALL TABLES',
-                          'GRANT SELECT ON "public"."items" TO "reader"'):
+        for statement in (
+            'ALTER ROLE "reader" REPLICATION',
+            'CREATE PUBLICATION "dbz_publication" FOR ALL TABLES',
+            'GRANT SELECT ON "public"."items" TO "reader"',
+        ):
             self.wait_for_status(statement)
             self.sql(statement)
         self.assert_converges()
@@ -78,29 +99,45 @@ class Tables(CaptureTestCase):
         self.wait_for_status("has not captured their earlier rows: public.added")
 
     def test_a_skipped_truncate_and_tables_with_unusable_keys_are_warnings(self):
-        self.prepare("keyless", setup=ITEMS + """CREATE TABLE bare (n int); CREATE TABLE derived (a int, b int,
-            c int GENERATED ALWAYS AS (b + 1) STORED, PRIMARY KEY (a, c)); INSERT INTO derived VALUES (1, 1);""")
+        self.prepare(
+            "keyless",
+            setup=ITEMS
+            + """CREATE TABLE bare (n int); CREATE TABLE derived (a int, b int,
+            c int GENERATED ALWAYS AS (b + 1) STORED, PRIMARY KEY (a, c)); INSERT INTO derived VALUES (1, 1);""",
+        )
         self.start_streaming()
         self.sql("TRUNCATE items")
         self.wait_for_status("public.items was truncated", "no replica identity: public.bare", "generated column c")
 
     def test_a_row_moves_between_partitions_that_are_routed_to_one_topic(self):
-        self.prepare("moved", rows=2, transforms="t", transforms_t_type="io.debezium.transforms.ByLogicalTableRouter",
-                     transforms_t_topic_regex=r"(.*)_\d", transforms_t_topic_replacement="$1", setup="""
+        self.prepare(
+            "moved",
+            rows=2,
+            transforms="t",
+            transforms_t_type="io.debezium.transforms.ByLogicalTableRouter",
+            transforms_t_topic_regex=r"(.*)_\d",
+            transforms_t_topic_replacement="$1",
+            setup="""
             CREATE TABLE items (id int PRIMARY KEY, version int DEFAULT 0) PARTITION BY RANGE (id);
-            CREATE TABLE items_1 PARTITION OF items FOR VALUES FROM (0) TO (10);""")
+            CREATE TABLE items_1 PARTITION OF items FOR VALUES FROM (0) TO (10);""",
+        )
         self.start_streaming()
         self.sql("CREATE TABLE items_2 PARTITION OF items DEFAULT; UPDATE items SET id = 11 WHERE id = 1")
         self.assert_converges()
-        self.assertEqual(self.reader.read(self.topic)[-1].key(),
-                         b'{"id":11,"__dbz__physicalTableIdentifier":"moved.public.items_2"}')
+        self.assertEqual(
+            self.reader.read(self.topic)[-1].key(), b'{"id":11,"__dbz__physicalTableIdentifier":"moved.public.items_2"}'
+        )
         self.assertNotIn("warnings", self.status())
 
 
 class Slots(CaptureTestCase):
     def test_a_second_connector_with_the_same_slot_waits_and_leaves_the_publication_alone(self):
-        self.prepare("taken", setup=ITEMS + "CREATE TABLE other (id int PRIMARY KEY);",
-                     publication_autocreate_mode="filtered", table_include_list="public.items")
+        self.prepare(
+            "taken",
+            setup=ITEMS + "CREATE TABLE other (id int PRIMARY KEY);",
+            publication_autocreate_mode="filtered",
+            table_include_list="public.items",
+        )
         self.start_streaming()
         self.create("second", {**self.config, "table.include.list": "public.other", "topic.prefix": "second"})
         self.wait_for_status("is in use", "its own slot.name", name="second")
@@ -108,12 +145,19 @@ class Slots(CaptureTestCase):
         self.assert_converges()
 
     def test_a_slot_of_another_plug_in_is_converted_as_the_status_describes(self):
-        self.prepare("convert", snapshot_mode="no_data", setup=ITEMS + """
+        self.prepare(
+            "convert",
+            snapshot_mode="no_data",
+            setup=ITEMS
+            + """
             CREATE PUBLICATION dbz_publication FOR ALL TABLES;
-            SELECT pg_create_logical_replication_slot('convert', 'test_decoding');""", rows=2)
+            SELECT pg_create_logical_replication_slot('convert', 'test_decoding');""",
+            rows=2,
+        )
         self.start()
-        self.wait_for_status("uses test_decoding",
-                             "pg_copy_logical_replication_slot('convert', 'NEW', false, 'pgoutput')")
+        self.wait_for_status(
+            "uses test_decoding", "pg_copy_logical_replication_slot('convert', 'NEW', false, 'pgoutput')"
+        )
         self.sql("SELECT pg_copy_logical_replication_slot('convert', 'copy', false, 'pgoutput')")
         self.worker.create(self.name, {**self.config, "slot.name": "copy"})
         self.assert_converges()
@@ -136,8 +180,13 @@ class Limits(CaptureTestCase):
         self.start_streaming()
         self.stop_connector()
         self.sql("ALTER SYSTEM SET max_slot_wal_keep_size = 0; SELECT pg_reload_conf()")
-        eventually(lambda: self.sql("INSERT INTO items SELECT count(*) FROM items; SELECT pg_switch_wal(); CHECKPOINT")
-                   and self.slot("wal_status") == "lost", "the slot to be invalidated")
+        eventually(
+            lambda: (
+                self.sql("INSERT INTO items SELECT count(*) FROM items; SELECT pg_switch_wal(); CHECKPOINT")
+                and self.slot("wal_status") == "lost"
+            ),
+            "the slot to be invalidated",
+        )
         self.sql("ALTER SYSTEM RESET ALL; SELECT pg_reload_conf()")
         self.resume_connector()
         self.wait_for_status("FAILED", "has removed the WAL", "snapshot.mode=when_needed")
@@ -147,8 +196,12 @@ class Limits(CaptureTestCase):
 
     def test_a_large_transaction_needs_little_memory_and_resumes_after_the_connection_is_lost(self):
         rows, size = 3000, 100_000
-        self.prepare("large", setup=ITEMS + "ALTER TABLE items ADD padding text;",
-                     column_truncate_to_8_chars="public.items.padding", max_batch_size=5)
+        self.prepare(
+            "large",
+            setup=ITEMS + "ALTER TABLE items ADD padding text;",
+            column_truncate_to_8_chars="public.items.padding",
+            max_batch_size=5,
+        )
         self.start_streaming()
         before = self.peak_memory()
         self.sql(f"INSERT INTO items SELECT n, 0, repeat('x', {size}) FROM generate_series(1, {rows}) n")

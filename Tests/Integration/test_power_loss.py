@@ -39,9 +39,13 @@ class Power(SmallDisk):
 class PowerLoss(unittest.TestCase):
     def begin(self, **settings):
         self.cluster = Cluster(
-            3, log_flush_offset_checkpoint_interval_ms=100, log_cleaner_backoff_ms=20,
+            3,
+            log_flush_offset_checkpoint_interval_ms=100,
+            log_cleaner_backoff_ms=20,
             replica_high_watermark_checkpoint_interval_ms=100,
-            log_cleaner_io_max_bytes_per_second=20_000_000, **settings)
+            log_cleaner_io_max_bytes_per_second=20_000_000,
+            **settings,
+        )
         self.disks = {}
         # `remove` stops the nodes before it unmounts their disks.
         self.addCleanup(self.remove)
@@ -81,8 +85,7 @@ class PowerLoss(unittest.TestCase):
         self.begin(log_segment_bytes=1 << 20)
         self.cluster.create_topic("orders", 1, 3)
         # The long name makes the records large enough to roll segments often.
-        load = Load(
-            self.cluster.bootstrap, "orders", 1, name="p" * 500, rate=4000, log_level=0)
+        load = Load(self.cluster.bootstrap, "orders", 1, name="p" * 500, rate=4000, log_level=0)
         self.addCleanup(load.abandon)
         load.start()
         for turn in range(12):
@@ -118,8 +121,7 @@ class PowerLoss(unittest.TestCase):
         """A former leader restarts, truncates its unreplicated records, and loses power right after the truncation."""
         self.begin()
         self.cluster.create_topic("orders", 1, 3)
-        load = Load(
-            self.cluster.bootstrap, "orders", 1, name="p" * 500, rate=1000, log_level=0)
+        load = Load(self.cluster.bootstrap, "orders", 1, name="p" * 500, rate=1000, log_level=0)
         self.addCleanup(load.abandon)
         load.start()
         for _ in range(5):
@@ -127,9 +129,9 @@ class PowerLoss(unittest.TestCase):
             former = self.leader("orders")
             node = self.cluster.nodes[former]
             others = [other for number, other in self.cluster.nodes.items() if number != former]
-            producer = Producer({
-                "bootstrap.servers": self.cluster.bootstrap, "acks": 1, "message.timeout.ms": 5000,
-                "log_level": 0})
+            producer = Producer(
+                {"bootstrap.servers": self.cluster.bootstrap, "acks": 1, "message.timeout.ms": 5000, "log_level": 0}
+            )
             # Let the producer find the leader first. Otherwise it might request metadata from a paused node.
             producer.produce("orders", b"l:0", partition=0)
             self.assertEqual(producer.flush(30), 0)
@@ -161,8 +163,11 @@ class PowerLoss(unittest.TestCase):
         directory = self.directory(number, "orders")
 
         def size():
-            return sum(os.path.getsize(os.path.join(directory, name))
-                       for name in os.listdir(directory) if name.endswith(".log"))
+            return sum(
+                os.path.getsize(os.path.join(directory, name))
+                for name in os.listdir(directory)
+                if name.endswith(".log")
+            )
 
         before = size()
         deadline = time.monotonic() + 30
@@ -191,8 +196,14 @@ class PowerLoss(unittest.TestCase):
         rng = random.Random(3)
         self.begin()
         self.cluster.create_topic(
-            "states", 1, 3, cleanup_policy="compact", segment_bytes=1 << 20,
-            min_cleanable_dirty_ratio=0.01, file_delete_delay_ms=50)
+            "states",
+            1,
+            3,
+            cleanup_policy="compact",
+            segment_bytes=1 << 20,
+            min_cleanable_dirty_ratio=0.01,
+            file_delete_delay_ms=50,
+        )
         load = KeyedLoad(self.cluster.bootstrap, "states")
         for turn in range(9):
             victims = self.victims(turn, rng)

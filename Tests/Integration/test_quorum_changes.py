@@ -48,19 +48,24 @@ class Quorum(Cluster):
             self.add_controller(number)
             self.directories[number] = run("storage", "random-uuid").stdout.strip()
         for number in range(1, brokers + 1):
-            self.nodes[number] = Node(self, number, {
-                "process.roles": "broker",
-                "listeners": f"PLAINTEXT://127.0.0.1:{self.port(number)}",
-                "default.replication.factor": brokers,
-                "min.insync.replicas": 1,
-                **self.common(number),
-            })
+            self.nodes[number] = Node(
+                self,
+                number,
+                {
+                    "process.roles": "broker",
+                    "listeners": f"PLAINTEXT://127.0.0.1:{self.port(number)}",
+                    "default.replication.factor": brokers,
+                    "min.insync.replicas": 1,
+                    **self.common(number),
+                },
+            )
 
     def common(self, number):
         quorum = {"controller.quorum.bootstrap.servers": self.servers}
         if self.static and (number in self.first or number < 11):
             quorum["controller.quorum.voters"] = ",".join(
-                f"{n}@127.0.0.1:{self.controller_port(n)}" for n in self.first)
+                f"{n}@127.0.0.1:{self.controller_port(n)}" for n in self.first
+            )
         return {
             "node.id": number,
             "controller.listener.names": "CONTROLLER",
@@ -81,18 +86,14 @@ class Quorum(Cluster):
 
     @property
     def bootstrap(self):
-        return ",".join(
-            f"127.0.0.1:{self.port(n)}" for n, node in self.nodes.items() if node.is_broker)
+        return ",".join(f"127.0.0.1:{self.port(n)}" for n, node in self.nodes.items() if node.is_broker)
 
     @property
     def controllers(self):
-        return ",".join(
-            f"127.0.0.1:{self.controller_port(n)}"
-            for n, node in self.nodes.items() if not node.is_broker)
+        return ",".join(f"127.0.0.1:{self.controller_port(n)}" for n, node in self.nodes.items() if not node.is_broker)
 
     def format(self):
-        voters = ",".join(
-            f"{n}@127.0.0.1:{self.controller_port(n)}:{self.directories[n]}" for n in self.first)
+        voters = ",".join(f"{n}@127.0.0.1:{self.controller_port(n)}:{self.directories[n]}" for n in self.first)
         for node in self.nodes.values():
             flags = []
             if not node.is_broker and not self.static:
@@ -101,8 +102,7 @@ class Quorum(Cluster):
 
     def format_new_voter(self, number):
         """Formats a controller's directory without an initial voter set."""
-        run("storage", "format", "-t", self.cluster_id, "-c", self.nodes[number].config,
-            "--no-initial-controllers")
+        run("storage", "format", "-t", self.cluster_id, "-c", self.nodes[number].config, "--no-initial-controllers")
 
     def start_new_voter(self, number, **extra):
         self.add_controller(number, **extra)
@@ -111,8 +111,7 @@ class Quorum(Cluster):
         self.nodes[number].wait_ready()
 
     def tool(self, *arguments, direct=False, check=True):
-        where = ["--bootstrap-controller", self.controllers] if direct else [
-            "--bootstrap-server", self.bootstrap]
+        where = ["--bootstrap-controller", self.controllers] if direct else ["--bootstrap-server", self.bootstrap]
         return run("metadata-quorum", *where, *arguments, check=check)
 
     def status(self):
@@ -132,14 +131,17 @@ class Quorum(Cluster):
     def add(self, number, check=True):
         """Adds a running controller as a voter, retrying until it has caught up."""
         return self.change(
-            ["--command-config", self.nodes[number].config, "add-controller"],
-            "already among the voters", check)
+            ["--command-config", self.nodes[number].config, "add-controller"], "already among the voters", check
+        )
 
     def remove(self, number, directory=None, check=True, direct=False):
         directory = directory or self.voters()[number]
         return self.change(
-            ["remove-controller", "--controller-id", str(number),
-             "--controller-directory-id", directory], "not among the voters", check, direct)
+            ["remove-controller", "--controller-id", str(number), "--controller-directory-id", directory],
+            "not among the voters",
+            check,
+            direct,
+        )
 
     def change(self, arguments, already_applied, check, direct=False):
         """Retries a voter change until it succeeds or fails with a non-retriable error.
@@ -155,6 +157,7 @@ class Quorum(Cluster):
                 return done
             is_in_doubt = is_in_doubt or COMMIT_TIMED_OUT in done.stderr
             return None
+
         done = poll_until(f"{arguments[-1]}", attempt)
         if check and done.returncode != 0 and not (is_in_doubt and already_applied in done.stderr):
             raise AssertionError(done.stdout + done.stderr)
@@ -199,16 +202,17 @@ class DynamicQuorum(UnderLoad):
         done = cluster.add(14)
         directory = cluster.voters()[14]
         self.assert_output(
-            done, f"Added controller 14 with directory id {directory} and endpoints: "
-            f"CONTROLLER://127.0.0.1:{cluster.controller_port(14)}")
+            done,
+            f"Added controller 14 with directory id {directory} and endpoints: "
+            f"CONTROLLER://127.0.0.1:{cluster.controller_port(14)}",
+        )
         self.assertEqual(sorted(cluster.voters()), [11, 12, 13, 14])
         self.assert_rejected(cluster.add(14, check=False), "already among the voters")
         gone = next(n for n in (11, 12, 13) if n != cluster.leader())
         cluster.nodes[gone].kill()
         former = cluster.voters()[gone]
         done = cluster.remove(gone)
-        self.assert_output(
-            done, f"Removed KRaft controller {gone} with directory id {former}")
+        self.assert_output(done, f"Removed KRaft controller {gone} with directory id {former}")
         self.assert_rejected(cluster.remove(gone, former, check=False), "not among the voters")
         # The new voter counts toward the majority, so the quorum survives the loss of another original voter.
         killed = cluster.leader()
@@ -260,34 +264,39 @@ class DynamicQuorum(UnderLoad):
         self.assert_rejected(cluster.remove(99, somewhere, check=False), "not among the voters")
         self.assert_rejected(cluster.remove(11, somewhere, check=False), "not among the voters")
         self.assert_rejected(cluster.remove(11, "no-id", check=False), "controller-directory-id")
-        self.assert_rejected(
-            cluster.tool("remove-controller", "-i", "11", check=False), "controller-directory-id")
+        self.assert_rejected(cluster.tool("remove-controller", "-i", "11", check=False), "controller-directory-id")
         self.assert_rejected(cluster.tool("add-controller", check=False), "configuration file")
         self.assert_rejected(
-            cluster.tool("--command-config", cluster.nodes[1].config, "add-controller",
-                         check=False), "process.roles")
+            cluster.tool("--command-config", cluster.nodes[1].config, "add-controller", check=False), "process.roles"
+        )
         cluster.add_controller(14)
         self.assert_rejected(
-            cluster.tool("--command-config", cluster.nodes[14].config, "add-controller",
-                         check=False), "formatted")
+            cluster.tool("--command-config", cluster.nodes[14].config, "add-controller", check=False), "formatted"
+        )
         cluster.format_new_voter(14)
         # The controller is not running, so the leader cannot reach its endpoint.
         self.assert_rejected(
-            cluster.tool("--command-config", cluster.nodes[14].config, "add-controller",
-                         check=False), "did not respond to ApiVersions")
-        shown = cluster.tool("--command-config", cluster.nodes[14].config, "add-controller",
-                             "--dry-run").stdout
+            cluster.tool("--command-config", cluster.nodes[14].config, "add-controller", check=False),
+            "did not respond to ApiVersions",
+        )
+        shown = cluster.tool("--command-config", cluster.nodes[14].config, "add-controller", "--dry-run").stdout
         self.assertIn("DRY RUN of adding controller 14 with directory id ", shown)
         shown = cluster.tool("remove-controller", "-i", "11", "-d", before[11], "--dry-run").stdout
-        self.assertEqual(
-            shown.strip(),
-            f"DRY RUN of removing KRaft controller 11 with directory id {before[11]}")
-        nobody = run("metadata-quorum", "--bootstrap-server", "127.0.0.1:1", "remove-controller",
-                     "-i", "11", "-d", before[11], check=False)
+        self.assertEqual(shown.strip(), f"DRY RUN of removing KRaft controller 11 with directory id {before[11]}")
+        nobody = run(
+            "metadata-quorum",
+            "--bootstrap-server",
+            "127.0.0.1:1",
+            "remove-controller",
+            "-i",
+            "11",
+            "-d",
+            before[11],
+            check=False,
+        )
         self.assert_rejected(nobody, "127.0.0.1:1")
         self.assertEqual(cluster.voters(), before)
         self.finish()
-
 
     def test_controller_auto_joins_the_quorum_and_rejoins_after_its_disk_is_wiped(self):
         cluster = self.cluster
@@ -311,8 +320,7 @@ class DynamicQuorum(UnderLoad):
         node.write_config(listeners=f"CONTROLLER://127.0.0.1:{port}")
         node.start()
         node.wait_ready()
-        poll_until("the new address is known",
-               lambda: f":{port}" in (cluster.status() or {}).get("CurrentVoters", ""))
+        poll_until("the new address is known", lambda: f":{port}" in (cluster.status() or {}).get("CurrentVoters", ""))
         # After this kill, the quorum depends on reaching the moved voter at its new address.
         other = next(n for n in (11, 12, 13) if n not in (moved, cluster.leader()))
         cluster.nodes[other].kill()
@@ -328,10 +336,18 @@ class StaticToDynamic(UnderLoad):
         self.assert_rejected(cluster.add(11, check=False), "kraft.version is 0")
 
         def upgraded():
-            done = run("features", "--bootstrap-server", cluster.bootstrap, "upgrade",
-                       "--feature", "kraft.version=1", check=False)
+            done = run(
+                "features",
+                "--bootstrap-server",
+                cluster.bootstrap,
+                "upgrade",
+                "--feature",
+                "kraft.version=1",
+                check=False,
+            )
             output = done.stdout + done.stderr
             return done if done.returncode == 0 or "have not reported" not in output else None
+
         done = poll_until("every voter has reported its directory ID", upgraded)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertEqual(sorted(cluster.voters()), [11, 12, 13])

@@ -45,8 +45,12 @@ class Combined(Cluster):
         self.flags = []
         if dynamic:
             addresses = {n: f"127.0.0.1:{self.controller_port(n)}" for n in self.nodes}
-            self.flags = ["--initial-controllers", ",".join(
-                f"{n}@{address}:{run('storage', 'random-uuid').stdout.strip()}" for n, address in addresses.items())]
+            self.flags = [
+                "--initial-controllers",
+                ",".join(
+                    f"{n}@{address}:{run('storage', 'random-uuid').stdout.strip()}" for n, address in addresses.items()
+                ),
+            ]
             for node in self.nodes.values():
                 del node.properties["controller.quorum.voters"]
                 node.write_config(controller_quorum_bootstrap_servers=",".join(addresses.values()))
@@ -111,17 +115,22 @@ class QuorumTest(unittest.TestCase):
 
     def logged(self, node, text):
         """Waits for a log line that contains `text`, and returns that line."""
-        return poll_until(f"node {node.number} logs {text!r}", lambda: next(
-            (line for line in node.tail(100_000).splitlines() if text in line), None), LIMIT)
+        return poll_until(
+            f"node {node.number} logs {text!r}",
+            lambda: next((line for line in node.tail(100_000).splitlines() if text in line), None),
+            LIMIT,
+        )
 
     def recover(self, node, *flags, check=True):
         return run("storage", "recover-quorum", "-c", node.config, *flags, check=check, input="", timeout=LIMIT)
 
     def wait_for_isr(self, topic, size):
         def isr():
-            shown = run("topics", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--topic", topic,
-                        check=False).stdout
+            shown = run(
+                "topics", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--topic", topic, check=False
+            ).stdout
             return "".join(re.findall(r"Isr: ([\d,]+)", shown)).split(",")
+
         poll_until(f"{size} in-sync replicas", lambda: len(isr()) == size, LIMIT)
 
 
@@ -243,9 +252,22 @@ class LostMajority(QuorumTest):
         self.wipe(*lost)
         self.serve(*lost)
         for node in lost:
-            poll_until(f"node {node.number} is a voter", lambda: run(
-                "metadata-quorum", "--bootstrap-server", self.cluster.bootstrap, "--command-config", node.config,
-                "add-controller", check=False).returncode == 0, LIMIT)
+            poll_until(
+                f"node {node.number} is a voter",
+                lambda: (
+                    run(
+                        "metadata-quorum",
+                        "--bootstrap-server",
+                        self.cluster.bootstrap,
+                        "--command-config",
+                        node.config,
+                        "add-controller",
+                        check=False,
+                    ).returncode
+                    == 0
+                ),
+                LIMIT,
+            )
         self.wait_for_isr("orders", 3)
         survivor.kill()
         self.create_after_failover("payments")
@@ -346,7 +368,7 @@ class LostMajority(QuorumTest):
         self.assert_refused(others[0], "contains no cluster metadata", "--yes")
 
     def test_recovery_refuses_a_corrupt_log_but_accepts_a_torn_last_write(self):
-        node, = self.begin(Cluster(1))
+        (node,) = self.begin(Cluster(1))
         node.kill()
         path = os.path.join(data(node), METADATA, "0" * 20 + ".log")
         with open(path, "rb") as file:
@@ -354,7 +376,7 @@ class LostMajority(QuorumTest):
         # The positions are in the first batch's offset and length, in the middle of the log, and in the last batch.
         for position in 7, 9, len(intact) // 2, len(intact) - 1:
             with open(path, "wb") as file:
-                file.write(intact[:position] + bytes([intact[position] ^ 0x40]) + intact[position + 1:])
+                file.write(intact[:position] + bytes([intact[position] ^ 0x40]) + intact[position + 1 :])
             self.assert_refused(node, "is corrupt or unreadable", "--yes")
         with open(path, "wb") as file:
             file.write(intact[:-3])
@@ -364,14 +386,15 @@ class LostMajority(QuorumTest):
         self.assert_records_are_served()
 
     def test_a_recovery_that_is_killed_at_any_step_can_be_repeated(self):
-        node, = self.begin(Cluster(1))
+        (node,) = self.begin(Cluster(1))
         node.kill()
         log = os.path.join(data(node), METADATA)
         before = contents(log)
         for step in "incomplete-backup", "before-recovery-*", "*.checkpoint.part", "*.checkpoint":
             known = set(glob.glob(os.path.join(log, step)))
             process = subprocess.Popen(
-                [BINARY, "storage", "recover-quorum", "-c", node.config, "--yes"], stdout=subprocess.DEVNULL)
+                [BINARY, "storage", "recover-quorum", "-c", node.config, "--yes"], stdout=subprocess.DEVNULL
+            )
             while process.poll() is None and set(glob.glob(os.path.join(log, step))) <= known:
                 os.sched_yield()
             process.kill()
@@ -388,8 +411,11 @@ class Runbook(Page):
     def test_commands_for_controllers_that_lost_their_disks_work(self):
         self.addCleanup(test_operations.Operations.end_what_pages_started, self)
         self.up(BASE, "--nodes", "3", directory=os.path.join(self.directory, "martlet-data"))
-        section = [block for block in play("docs/operations/disaster-recovery.md")
-                   if block.heading == "Controllers lost their disks"]
+        section = [
+            block
+            for block in play("docs/operations/disaster-recovery.md")
+            if block.heading == "Controllers lost their disks"
+        ]
         self.assertGreater(len(section), 3)
         for block in section:
             output = self.shell(f"exec 2>&1\n{self.path}{self.ours(block.script)}", timeout=test_operations.LIMIT)

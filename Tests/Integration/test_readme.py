@@ -17,8 +17,8 @@ from pages import BASE, LIMIT, Page, blocks, on_our_ports
 class Pages(unittest.TestCase):
     def test_every_documentation_page_with_commands_is_run_by_a_test(self):
         pages = ["README.md"] + [
-            os.path.relpath(path, ROOT)
-            for path in glob.glob(os.path.join(ROOT, "docs", "**", "*.md"), recursive=True)]
+            os.path.relpath(path, ROOT) for path in glob.glob(os.path.join(ROOT, "docs", "**", "*.md"), recursive=True)
+        ]
         tests = ""
         for path in glob.glob(os.path.join(ROOT, "Tests", "Integration", "test_*.py")):
             with open(path) as file:
@@ -33,8 +33,8 @@ class Readme(Page):
         """Returns the output of `make --dry-run`, without the variables of an enclosing make invocation."""
         own = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
         return subprocess.run(
-            ["make", "--dry-run", target], cwd=ROOT, env=own, capture_output=True, text=True,
-            check=True, timeout=LIMIT).stdout
+            ["make", "--dry-run", target], cwd=ROOT, env=own, capture_output=True, text=True, check=True, timeout=LIMIT
+        ).stdout
 
     def test_readme_commands_start_a_cluster_with_martlet_up(self):
         first, second = blocks("README.md")["A cluster in one command"]
@@ -86,8 +86,8 @@ class Readme(Page):
 
     def test_every_file_and_test_named_in_the_testing_docs_exists(self):
         commands = "\n".join(
-            command for page in ("docs/testing.md", "docs/performance.md")
-            for command in sum(blocks(page).values(), []))
+            command for page in ("docs/testing.md", "docs/performance.md") for command in sum(blocks(page).values(), [])
+        )
         files = re.findall(r"\bTests/[\w/.]+", commands)
         self.assertLessEqual({"Tests/Integration/run", "Tests/Bench/counts.py"}, set(files))
         for file in files:
@@ -128,12 +128,15 @@ class FromKafka(Page):
             script = script.replace("localhost:29092", f"localhost:{new}")
             return self.shell(self.path + script.replace("localhost:9092", f"localhost:{old}"))
 
-        shutil.copy(
-            os.path.join(self.directory, f"up-{old}", "node-1", "server.properties"), self.directory)
-        shell("martlet topics --bootstrap-server localhost:9092 --create --topic orders "
-              "--partitions 1 --replication-factor 1")
-        shell("printf 'a\\t1\\nb\\t2\\n' | martlet console-producer --bootstrap-server "
-              "localhost:9092 --topic orders --reader-property parse.key=true")
+        shutil.copy(os.path.join(self.directory, f"up-{old}", "node-1", "server.properties"), self.directory)
+        shell(
+            "martlet topics --bootstrap-server localhost:9092 --create --topic orders "
+            "--partitions 1 --replication-factor 1"
+        )
+        shell(
+            "printf 'a\\t1\\nb\\t2\\n' | martlet console-producer --bootstrap-server "
+            "localhost:9092 --topic orders --reader-property parse.key=true"
+        )
         (before,) = found["Check the cluster"]
         # Accept exit status 2, because replacing a single node causes downtime.
         self.assertIn("0 errors", shell(before + " || [ $? -eq 2 ]"))

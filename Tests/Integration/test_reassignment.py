@@ -26,8 +26,9 @@ class Reassignment(unittest.TestCase):
 
     def plan(self, topic, replicas, directories=None):
         """Writes a reassignment JSON file for partitions 0, 1, … of a topic, and returns its path."""
-        entries = [{"topic": topic, "partition": number, "replicas": list(brokers)}
-                   for number, brokers in enumerate(replicas)]
+        entries = [
+            {"topic": topic, "partition": number, "replicas": list(brokers)} for number, brokers in enumerate(replicas)
+        ]
         if directories:
             for entry, names in zip(entries, directories):
                 entry["log_dirs"] = names
@@ -39,8 +40,16 @@ class Reassignment(unittest.TestCase):
 
     def create(self, topic, assignment):
         text = ",".join(":".join(map(str, brokers)) for brokers in assignment)
-        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", topic,
-            "--replica-assignment", text)
+        run(
+            "topics",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--create",
+            "--topic",
+            topic,
+            "--replica-assignment",
+            text,
+        )
 
     def replicas(self, topic):
         shown = run("topics", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--topic", topic)
@@ -51,7 +60,8 @@ class Reassignment(unittest.TestCase):
                 values = {key: words[words.index(key) + 1] for key in ("Partition:", "Replicas:", "Isr:")}
                 found[int(values["Partition:"])] = (
                     [int(n) for n in values["Replicas:"].split(",")],
-                    {int(n) for n in values["Isr:"].split(",")})
+                    {int(n) for n in values["Isr:"].split(",")},
+                )
         return [found[number] for number in sorted(found)]
 
     def wait_until(self, what, condition, timeout=60):
@@ -69,8 +79,12 @@ class Reassignment(unittest.TestCase):
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "acks": "all"})
         errors = []
         for _ in range(megabytes * 10):
-            producer.produce(topic, os.urandom(100_000), partition=0,
-                             on_delivery=lambda error, _: errors.append(error and str(error)))
+            producer.produce(
+                topic,
+                os.urandom(100_000),
+                partition=0,
+                on_delivery=lambda error, _: errors.append(error and str(error)),
+            )
             producer.poll(0)
         self.assertEqual(producer.flush(60), 0)
         self.assertEqual([error for error in errors if error], [])
@@ -88,19 +102,25 @@ class Reassignment(unittest.TestCase):
         rollback = json.loads(shown[2])
         self.assertEqual([tuple(p["replicas"]) for p in rollback["partitions"]], old)
         self.assertEqual(
-            shown[-1], "Successfully started partition reassignments for orders-0,orders-1,orders-2,orders-3")
+            shown[-1], "Successfully started partition reassignments for orders-0,orders-1,orders-2,orders-3"
+        )
         # Kill the destination broker while it copies. A source broker is killed during the rollback below.
         self.cluster.nodes[4].kill()
         load.wait_acknowledged(500)
         self.cluster.nodes[4].start()
         self.cluster.nodes[4].wait_ready()
-        self.wait_until("all replicas have moved", lambda: [r for r, _ in self.replicas("orders")] == [
-            list(brokers) for brokers in new])
+        self.wait_until(
+            "all replicas have moved",
+            lambda: [r for r, _ in self.replicas("orders")] == [list(brokers) for brokers in new],
+        )
         self.wait_until("all replicas are in sync", lambda: all(isr == set(r) for r, isr in self.replicas("orders")))
         load.wait_acknowledged(1000)
         shown = self.tool("--verify", "--reassignment-json-file", path)
-        self.assertEqual(shown[:5], ["Status of partition reassignment:"] + [
-            f"Reassignment of partition orders-{n} is completed." for n in range(4)])
+        self.assertEqual(
+            shown[:5],
+            ["Status of partition reassignment:"]
+            + [f"Reassignment of partition orders-{n} is completed." for n in range(4)],
+        )
         self.assertIn("Clearing broker-level throttles on brokers 1,2,3,4", shown)
         self.assertIn("Clearing topic-level throttles on topic orders", shown)
         self.assertEqual(self.tool("--list"), ["No partition reassignments found."])
@@ -110,8 +130,10 @@ class Reassignment(unittest.TestCase):
         load.wait_acknowledged(500)
         self.cluster.nodes[2].start()
         self.cluster.nodes[2].wait_ready()
-        self.wait_until("all replicas have moved back", lambda: [r for r, _ in self.replicas("orders")] == [
-            list(brokers) for brokers in old])
+        self.wait_until(
+            "all replicas have moved back",
+            lambda: [r for r, _ in self.replicas("orders")] == [list(brokers) for brokers in old],
+        )
         load.stop()
         check(self.cluster.bootstrap, [load])
 
@@ -119,8 +141,15 @@ class Reassignment(unittest.TestCase):
         self.begin(2)
         self.create("orders", [(1,)])
         self.fill("orders", 1)
-        run("delete-records", "--bootstrap-server", self.cluster.bootstrap, "--offset-json-file", self.file(
-            "offsets.json", {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": -1}]}))
+        run(
+            "delete-records",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--offset-json-file",
+            self.file(
+                "offsets.json", {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": -1}]}
+            ),
+        )
         self.tool("--execute", "--reassignment-json-file", self.plan("orders", [(2,)]))
         self.wait_until("the replica has moved", lambda: self.replicas("orders")[0] == ([2], {2}))
         # The new replica has never appended a record, but must keep its log end offset across a restart.
@@ -141,7 +170,8 @@ class Reassignment(unittest.TestCase):
         self.assertIn("The inter-broker throttle limit was set to 2000000 B/s", shown)
         self.assertEqual(
             self.tool("--list"),
-            ["Current partition reassignments:", "orders-0: replicas: 1,2,4,3. adding: 4. removing: 3."])
+            ["Current partition reassignments:", "orders-0: replicas: 1,2,4,3. adding: 4. removing: 3."],
+        )
         shown = self.tool("--verify", "--reassignment-json-file", path)
         self.assertEqual(shown[1], "Reassignment of partition orders-0 is still in progress.")
         # The throttle does not affect the existing replicas, so an acks=all write is still fast.
@@ -157,8 +187,16 @@ class Reassignment(unittest.TestCase):
         self.assertLess(took, 12)
         self.tool("--verify", "--reassignment-json-file", path)
         for kind, name in (("topics", "orders"), ("brokers", "4")):
-            shown = run("configs", "--bootstrap-server", self.cluster.bootstrap, "--describe",
-                        "--entity-type", kind, "--entity-name", name).stdout
+            shown = run(
+                "configs",
+                "--bootstrap-server",
+                self.cluster.bootstrap,
+                "--describe",
+                "--entity-type",
+                kind,
+                "--entity-name",
+                name,
+            ).stdout
             self.assertNotIn("throttled", shown)
 
     def test_reassignment_in_progress_can_be_cancelled(self):
@@ -176,7 +214,8 @@ class Reassignment(unittest.TestCase):
         shown = self.tool("--verify", "--reassignment-json-file", path)
         self.assertEqual(
             shown[1],
-            "There is no active reassignment of partition orders-0, but replica set is 1,2,3 rather than 1,2,4.")
+            "There is no active reassignment of partition orders-0, but replica set is 1,2,3 rather than 1,2,4.",
+        )
         shown = self.tool("--cancel", "--reassignment-json-file", path)
         self.assertEqual(shown[0], "None of the specified partition reassignments are active.")
 
@@ -201,9 +240,13 @@ class Reassignment(unittest.TestCase):
         # Verifying a plan that is complete, or whose topic was deleted, keeps the throttles of other reassignments.
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete", "--topic", "gone")
         past = self.plan("gone", [(2,)])
-        self.assertEqual(self.tool("--verify", "--reassignment-json-file", past), [
-            "Status of partition reassignment:",
-            "There is no active reassignment of partition gone-0, but replica set is  rather than 2."])
+        self.assertEqual(
+            self.tool("--verify", "--reassignment-json-file", past),
+            [
+                "Status of partition reassignment:",
+                "There is no active reassignment of partition gone-0, but replica set is  rather than 2.",
+            ],
+        )
         self.assertEqual(limited(), ["0:3,1:4"])
         self.tool("--cancel", "--reassignment-json-file", slow)
         self.assertEqual(limited(), [])
@@ -230,12 +273,16 @@ class Reassignment(unittest.TestCase):
         path = self.plan("orders", [(2, 3)], [["any", place]])
         shown = self.tool("--execute", "--reassignment-json-file", path)
         self.assertIn(
-            f"Successfully started moving log directory to {place} for replica orders-0 with broker 3 ", shown)
+            f"Successfully started moving log directory to {place} for replica orders-0 with broker 3 ", shown
+        )
         # The directory move can complete before the records are replicated, so wait for both messages.
-        done = {"Reassignment of replica orders-0-3 completed successfully.",
-                "Reassignment of partition orders-0 is completed."}
+        done = {
+            "Reassignment of replica orders-0-3 completed successfully.",
+            "Reassignment of partition orders-0 is completed.",
+        }
         self.wait_until(
-            "the replica is in place", lambda: done <= set(self.tool("--verify", "--reassignment-json-file", path)))
+            "the replica is in place", lambda: done <= set(self.tool("--verify", "--reassignment-json-file", path))
+        )
         # The replica may have moved while it was empty. Its directory is created with the first records.
         self.wait_until("the log is in the new directory", lambda: os.path.isdir(os.path.join(place, "orders-0")))
         self.assertEqual(len(read_all(self.cluster.bootstrap, "orders", 0)), 10)
@@ -244,7 +291,8 @@ class Reassignment(unittest.TestCase):
         self.begin(1)
         self.create("orders", [(1,)])
         for text, sentence in (
-            ("{", "plan.json"), ('{"partitions":[]}', "Partition reassignment list cannot be empty"),
+            ("{", "plan.json"),
+            ('{"partitions":[]}', "Partition reassignment list cannot be empty"),
             ('{"partitions":[{"topic":"orders","partition":0,"replicas":[]}]}', "cannot be empty for orders-0"),
             ('{"partitions":[{"topic":"orders","partition":0,"replicas":[1,1]}]}', "duplicate entries"),
             ('{"partitions":[{"topic":"orders","partition":0,"replicas":[9]}]}', "Unknown broker id 9"),
@@ -262,17 +310,31 @@ class Reassignment(unittest.TestCase):
         self.begin(3)
         self.create("orders", [(1, 2, 3)])
         self.fill("orders", 1)
-        path = self.file("offsets.json", {"version": 1, "partitions": [
-            {"topic": "orders", "partition": 0, "offset": 4}]})
+        path = self.file(
+            "offsets.json", {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": 4}]}
+        )
         done = run("delete-records", "--bootstrap-server", self.cluster.bootstrap, "--offset-json-file", path)
-        self.assertEqual(done.stdout.splitlines(), [
-            "Executing records delete operation", "Records delete operation completed:",
-            "partition: orders-0\tlow_watermark: 4"])
+        self.assertEqual(
+            done.stdout.splitlines(),
+            [
+                "Executing records delete operation",
+                "Records delete operation completed:",
+                "partition: orders-0\tlow_watermark: 4",
+            ],
+        )
         self.assertEqual([offset for offset, _ in read_all(self.cluster.bootstrap, "orders", 0)], [4, 5, 6, 7, 8, 9])
-        path = self.file("offsets.json", {"partitions": [
-            {"topic": "orders", "partition": 0, "offset": 400}, {"topic": "none", "partition": 0, "offset": 1}]})
-        done = run("delete-records", "--bootstrap-server", self.cluster.bootstrap, "--offset-json-file", path,
-                   check=False)
+        path = self.file(
+            "offsets.json",
+            {
+                "partitions": [
+                    {"topic": "orders", "partition": 0, "offset": 400},
+                    {"topic": "none", "partition": 0, "offset": 1},
+                ]
+            },
+        )
+        done = run(
+            "delete-records", "--bootstrap-server", self.cluster.bootstrap, "--offset-json-file", path, check=False
+        )
         self.assertEqual(done.returncode, 1)
         self.assertIn("partition: orders-0\terror:", done.stdout)
         self.assertIn("partition: none-0\terror:", done.stdout)
@@ -284,11 +346,14 @@ class Reassignment(unittest.TestCase):
         rows = [line.split() for line in cluster("list-endpoints")]
         self.assertEqual(rows[0], ["ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE"])
         self.assertEqual(
-            rows[1:], [[str(n), "127.0.0.1", str(self.cluster.port(n)), "null", "unfenced", "broker"]
-                       for n in (1, 2, 3)])
+            rows[1:],
+            [[str(n), "127.0.0.1", str(self.cluster.port(n)), "null", "unfenced", "broker"] for n in (1, 2, 3)],
+        )
         self.cluster.nodes[3].kill()
-        self.wait_until("the broker is fenced", lambda: any(
-            "fenced" in line.split() for line in cluster("list-endpoints", "--include-fenced-brokers")))
+        self.wait_until(
+            "the broker is fenced",
+            lambda: any("fenced" in line.split() for line in cluster("list-endpoints", "--include-fenced-brokers")),
+        )
         self.assertEqual(cluster("unregister", "--id", "3"), ["Broker 3 is no longer registered."])
         rows = cluster("list-endpoints", "--include-fenced-brokers")
         self.assertEqual([row.split()[0] for row in rows[1:]], ["1", "2"])

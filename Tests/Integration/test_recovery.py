@@ -55,8 +55,11 @@ class Recovery(unittest.TestCase):
         errors = []
         for number in range(size // 10_000):
             producer.produce(
-                "orders", bytes(10_000), partition=number % partitions,
-                on_delivery=lambda error, _: errors.append(error and str(error)))
+                "orders",
+                bytes(10_000),
+                partition=number % partitions,
+                on_delivery=lambda error, _: errors.append(error and str(error)),
+            )
             producer.poll(0)
         self.assertEqual(producer.flush(60), 0)
         self.assertEqual([e for e in errors if e], [])
@@ -65,10 +68,24 @@ class Recovery(unittest.TestCase):
         """Starts the node under strace, which delays every directory listing to simulate a busy disk."""
         output = open(self.node.log, "ab")
         self.node.process = subprocess.Popen(
-            ["strace", "-D", "-f", "-o", "/dev/null", "-e", "trace=getdents64",
-             "-e", f"inject=getdents64:delay_enter={int(PAUSE * 1_000_000)}:when=1+2",
-             nodes.BINARY, "server-start", self.node.config],
-            stdout=output, stderr=output, start_new_session=True)
+            [
+                "strace",
+                "-D",
+                "-f",
+                "-o",
+                "/dev/null",
+                "-e",
+                "trace=getdents64",
+                "-e",
+                f"inject=getdents64:delay_enter={int(PAUSE * 1_000_000)}:when=1+2",
+                nodes.BINARY,
+                "server-start",
+                self.node.config,
+            ],
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
+        )
         output.close()
 
     def event_time(self, event):
@@ -85,7 +102,8 @@ class Recovery(unittest.TestCase):
         while not responses or responses[-1][1] != (200, "ready\n"):
             self.assertLess(time.monotonic(), deadline, self.node.tail())
             responses.append(
-                (http_get(self.node, "/live"), http_get(self.node, "/ready"), http_get(self.node, "/metrics")))
+                (http_get(self.node, "/live"), http_get(self.node, "/ready"), http_get(self.node, "/metrics"))
+            )
             time.sleep(0.02)
         began, _ = self.event_time("logsFound")
         ended, line = self.event_time("logsRecovered")
@@ -97,13 +115,15 @@ class Recovery(unittest.TestCase):
         self.begin(LOGS, LOGS * 20_000)
         alone, responses = self.reopen(1)
         waiting = [ready for live, ready, _ in responses if live and ready and ready[0] == 503 and live[0] == 200]
-        left = [int(re.search(r"opening logs, (\d+) left", text).group(1))
-                for _, text in waiting if "opening logs" in text]
+        left = [
+            int(re.search(r"opening logs, (\d+) left", text).group(1)) for _, text in waiting if "opening logs" in text
+        ]
         self.assertGreater(len(set(left)), 3, f"the remaining log count did not decrease: {waiting}")
         self.assertEqual(left, sorted(left, reverse=True))
         gauge = "kafka_log_logmanager_remaininglogstorecover{"
-        shown = [line for _, _, metrics in responses if metrics for line in metrics[1].splitlines()
-                 if line.startswith(gauge)]
+        shown = [
+            line for _, _, metrics in responses if metrics for line in metrics[1].splitlines() if line.startswith(gauge)
+        ]
         self.assertTrue(any(float(line.split()[-1]) > 0 for line in shown), shown[:3])
         # The node updates the gauge every 100 ms, so it may become ready first.
         eventually(lambda: re.search(rf"(?m)^{re.escape(gauge)}.* 0$", self.node.metrics()), "no remaining logs")
@@ -128,8 +148,12 @@ class Recovery(unittest.TestCase):
             responses = []
             producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "message.timeout.ms": 2_000})
             for partition in range(2):
-                producer.produce("orders", b"v", partition=partition, on_delivery=lambda error, message:
-                                 responses.append((message.partition(), error is None)))
+                producer.produce(
+                    "orders",
+                    b"v",
+                    partition=partition,
+                    on_delivery=lambda error, message: responses.append((message.partition(), error is None)),
+                )
             producer.flush(10)
             self.assertEqual(sorted(responses), [(0, False), (1, True)])
             stop()

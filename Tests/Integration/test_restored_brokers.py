@@ -41,13 +41,21 @@ class DedicatedControllerTest(unittest.TestCase):
         cluster, is_controller = self.cluster, number == CONTROLLER
         address = f"127.0.0.1:{cluster.controller_port(CONTROLLER)}"
         data = os.path.join(cluster.directory, f"node-{number}", "data")
-        cluster.nodes[number] = Node(cluster, number, {
-            "node.id": number, "process.roles": "controller" if is_controller else "broker",
-            "listeners": f"CONTROLLER://{address}" if is_controller else f"PLAINTEXT://{self.address(number)}",
-            "controller.listener.names": "CONTROLLER", "controller.quorum.voters": f"{CONTROLLER}@{address}",
-            "log.dirs": ",".join(f"{data}/{index}" for index in range(directories)),
-            "http.listener": f"127.0.0.1:{cluster.http_port(number)}", "offsets.topic.replication.factor": 1,
-            **settings})
+        cluster.nodes[number] = Node(
+            cluster,
+            number,
+            {
+                "node.id": number,
+                "process.roles": "controller" if is_controller else "broker",
+                "listeners": f"CONTROLLER://{address}" if is_controller else f"PLAINTEXT://{self.address(number)}",
+                "controller.listener.names": "CONTROLLER",
+                "controller.quorum.voters": f"{CONTROLLER}@{address}",
+                "log.dirs": ",".join(f"{data}/{index}" for index in range(directories)),
+                "http.listener": f"127.0.0.1:{cluster.http_port(number)}",
+                "offsets.topic.replication.factor": 1,
+                **settings,
+            },
+        )
         return cluster.nodes[number]
 
     def address(self, number):
@@ -71,8 +79,16 @@ class RestoredSnapshots(DedicatedControllerTest):
 
     def prepare(self, restored=1, min_isr=2, directories=1, settings=LONG_TIMEOUT, stops_for_snapshot=False):
         self.start_cluster(3, directories, **settings)
-        self.tool("topics", "--create", "--topic", "t", "--replica-assignment", "1:2:3",
-                  "--config", f"min.insync.replicas={min_isr}")
+        self.tool(
+            "topics",
+            "--create",
+            "--topic",
+            "t",
+            "--replica-assignment",
+            "1:2:3",
+            "--config",
+            f"min.insync.replicas={min_isr}",
+        )
         self.restored = self.cluster.nodes[restored]
         self.others = [broker for broker in self.brokers if broker is not self.restored]
         self.data = os.path.join(self.restored.directory, "data")
@@ -109,8 +125,9 @@ class RestoredSnapshots(DedicatedControllerTest):
         self.assert_election_waits()
 
     def assert_election_waits(self):
-        poll_until("a waiting election",
-                   lambda: metric(self.controller, "martlet_controller_pending_log_comparisons") == 1)
+        poll_until(
+            "a waiting election", lambda: metric(self.controller, "martlet_controller_pending_log_comparisons") == 1
+        )
         self.assertIn(self.partition(self.restored.number)["leader"], (None, -1))
 
     def assert_records_survive(self):
@@ -174,8 +191,15 @@ class RestoredSnapshots(DedicatedControllerTest):
         self.prepare()
         self.stop_brokers()
         self.start_restored_broker()
-        self.tool("configs", "--alter", "--entity-type", "brokers", "--entity-default",
-                  "--add-config", "election.log.comparison.timeout.ms=1000")
+        self.tool(
+            "configs",
+            "--alter",
+            "--entity-type",
+            "brokers",
+            "--entity-default",
+            "--add-config",
+            "election.log.comparison.timeout.ms=1000",
+        )
         poll_until("a leader", lambda: self.partition()["leader"] == 1)
         self.assertEqual(metric(self.controller, "martlet_controller_log_comparison_timeouts_total"), 1)
         self.assertIn("electedWithoutAllReplicas", log_of(self.controller))
@@ -247,12 +271,18 @@ class DuplicateCombinedNodes(unittest.TestCase):
             nodes = list(cluster.nodes.values())
             leader = cluster.nodes[poll_until("a controller", cluster.controller)]
             original = next(node for node in nodes if node is not leader)
-            clone = cluster.nodes[7] = Node(cluster, 7, {
-                **original.properties, "log.dirs": os.path.join(cluster.directory, "clone"),
-                "listeners": f"PLAINTEXT://127.0.0.1:{cluster.port(7)},"
-                             f"CONTROLLER://127.0.0.1:{cluster.controller_port(7)}",
-                "http.listener": f"127.0.0.1:{cluster.http_port(7)}",
-                "initial.broker.registration.timeout.ms": 600_000})
+            clone = cluster.nodes[7] = Node(
+                cluster,
+                7,
+                {
+                    **original.properties,
+                    "log.dirs": os.path.join(cluster.directory, "clone"),
+                    "listeners": f"PLAINTEXT://127.0.0.1:{cluster.port(7)},"
+                    f"CONTROLLER://127.0.0.1:{cluster.controller_port(7)}",
+                    "http.listener": f"127.0.0.1:{cluster.http_port(7)}",
+                    "initial.broker.registration.timeout.ms": 600_000,
+                },
+            )
             original.pause()
             shutil.copytree(original.properties["log.dirs"], clone.properties["log.dirs"])
             original.resume()

@@ -18,8 +18,12 @@ def produce(bootstrap, topic, values, **more):
     errors = []
     for number, value in enumerate(values):
         producer.produce(
-            topic, value, partition=0, timestamp=number + 1,
-            on_delivery=lambda error, _: errors.append(error and str(error)))
+            topic,
+            value,
+            partition=0,
+            timestamp=number + 1,
+            on_delivery=lambda error, _: errors.append(error and str(error)),
+        )
     producer.flush(20)
     return errors
 
@@ -59,26 +63,28 @@ class Isolated(unittest.TestCase):
 
     def moved(self, text, ports):
         """Replaces the ports in a config value with ports of this test run."""
+
         def port(found):
             number = int(found.group(2))
             if number >= self.cluster.port_base:
                 return found.group(0)
             known = ports.setdefault(number, self.cluster.port_base + len(ports))
             return f"{found.group(1)}:{known}"
+
         return re.sub(r"(localhost):(\d+)", port, text)
 
     @property
     def bootstrap(self):
         return ",".join(
             re.search(r"//(.*)", node.properties["listeners"]).group(1)
-            for node in self.cluster.nodes.values() if node.is_broker)
+            for node in self.cluster.nodes.values()
+            if node.is_broker
+        )
 
     def test_cluster_works_with_dedicated_controllers_and_brokers(self):
-        run("topics", "--bootstrap-server", self.bootstrap, "--create", "--topic", "orders",
-            "--partitions", "3")
+        run("topics", "--bootstrap-server", self.bootstrap, "--create", "--topic", "orders", "--partitions", "3")
         self.assertEqual(produce(self.bootstrap, "orders", [b"a", b"b"]), [None, None])
-        shown = run("metadata-quorum", "--bootstrap-server", self.bootstrap, "describe",
-                    "--replication").stdout
+        shown = run("metadata-quorum", "--bootstrap-server", self.bootstrap, "describe", "--replication").stdout
         states = [line.split("\t")[-2].strip() for line in shown.splitlines()[1:]]
         self.assertEqual(sorted(states), ["Follower"] * 2 + ["Leader"] + ["Observer"] * 3)
         # Writes continue after the active controller and then the partition leader are killed.
@@ -100,41 +106,58 @@ class Isolated(unittest.TestCase):
     def test_controllers_serve_tools_that_use_bootstrap_controller(self):
         controllers = ",".join(
             re.search(r"//(.*)", node.properties["listeners"]).group(1)
-            for node in self.cluster.nodes.values() if not node.is_broker)
-        shown = run("metadata-quorum", "--bootstrap-controller", controllers, "describe",
-                    "--status").stdout
+            for node in self.cluster.nodes.values()
+            if not node.is_broker
+        )
+        shown = run("metadata-quorum", "--bootstrap-controller", controllers, "describe", "--status").stdout
         self.assertIn("LeaderId:", shown)
         shown = run("features", "--bootstrap-controller", controllers, "describe").stdout
         self.assertRegex(shown, r"Feature: metadata.version +SupportedMinVersion: 3.3-IV3")
 
     def test_controllers_serve_admin_requests_while_all_brokers_are_down(self):
-        run("topics", "--bootstrap-server", self.bootstrap, "--create", "--topic", "orders",
-            "--partitions", "1", "--replication-factor", "3")
+        run(
+            "topics",
+            "--bootstrap-server",
+            self.bootstrap,
+            "--create",
+            "--topic",
+            "orders",
+            "--partitions",
+            "1",
+            "--replication-factor",
+            "3",
+        )
         for node in self.cluster.nodes.values():
             if node.is_broker:
                 node.kill()
-        at = ["--bootstrap-controller", ",".join(
-            re.search(r"//(.*)", node.properties["listeners"]).group(1)
-            for node in self.cluster.nodes.values() if not node.is_broker)]
-        self.assertIn("Completed updating config for topic orders.", run(
-            "configs", *at, "--alter", "--topic", "orders", "--add-config",
-            "retention.ms=5000").stdout)
-        self.assertIn("  retention.ms=5000 sensitive=false", run(
-            "configs", *at, "--describe", "--topic", "orders").stdout)
-        self.assertIn("Completed updating default config", run(
-            "configs", *at, "--alter", "--broker-defaults", "--add-config",
-            "log.retention.ms=7000").stdout)
+        at = [
+            "--bootstrap-controller",
+            ",".join(
+                re.search(r"//(.*)", node.properties["listeners"]).group(1)
+                for node in self.cluster.nodes.values()
+                if not node.is_broker
+            ),
+        ]
+        self.assertIn(
+            "Completed updating config for topic orders.",
+            run("configs", *at, "--alter", "--topic", "orders", "--add-config", "retention.ms=5000").stdout,
+        )
+        self.assertIn(
+            "  retention.ms=5000 sensitive=false", run("configs", *at, "--describe", "--topic", "orders").stdout
+        )
+        self.assertIn(
+            "Completed updating default config",
+            run("configs", *at, "--alter", "--broker-defaults", "--add-config", "log.retention.ms=7000").stdout,
+        )
         output = run("configs", *at, "--describe", "--all", "--broker", "1").stdout
         self.assertIn("  log.retention.ms=7000 ", output)
         self.assertIn("STATIC_BROKER_CONFIG:node.id=1", output)
         lost = run("configs", *at, "--describe", "--topic", "nowhere", check=False)
         self.assertEqual((lost.returncode, lost.stdout), (1, ""))
-        self.assertIn(f"Cluster ID: {self.cluster.cluster_id}\n", run(
-            "cluster", "cluster-id", *at).stdout)
+        self.assertIn(f"Cluster ID: {self.cluster.cluster_id}\n", run("cluster", "cluster-id", *at).stdout)
         self.assertEqual(len(run("cluster", "list-endpoints", *at).stdout.splitlines()), 4)
         self.assertIn("DescribeConfigs(32): 1 to 4", run("cluster", "api-versions", *at).stdout)
-        self.assertIn("No partition reassignments found.", run(
-            "reassign-partitions", *at, "--list").stdout)
+        self.assertIn("No partition reassignments found.", run("reassign-partitions", *at, "--list").stdout)
         self.assertIn("Feature: metadata.version", run("features", *at, "describe").stdout)
         self.assertIn("LeaderId:", run("metadata-quorum", *at, "describe", "--status").stdout)
 
@@ -143,8 +166,18 @@ class Isolated(unittest.TestCase):
         self.assertEqual(broker.terminate(), 0)
         controller = self.cluster.nodes[self.cluster.controller()]
         self.assertEqual(controller.terminate(), 0)
-        run("topics", "--bootstrap-server", self.bootstrap, "--create", "--topic", "later",
-            "--partitions", "1", "--replication-factor", "2")
+        run(
+            "topics",
+            "--bootstrap-server",
+            self.bootstrap,
+            "--create",
+            "--topic",
+            "later",
+            "--partitions",
+            "1",
+            "--replication-factor",
+            "2",
+        )
         self.assertEqual(produce(self.bootstrap, "later", [b"v"]), [None])
 
 
@@ -156,16 +189,18 @@ class Listeners(unittest.TestCase):
         self.addCleanup(self.cluster.stop)
         for number, node in self.cluster.nodes.items():
             inner, outer, between = (self.inner(number), self.outer(number), self.between(number))
-            node.write_config(**{
-                "listeners": f"INNER://127.0.0.1:{inner},OUTER://0.0.0.0:{outer},"
-                             f"BETWEEN://127.0.0.1:{between},"
-                             f"CONTROLLER://127.0.0.1:{self.cluster.controller_port(number)}",
-                "advertised.listeners": f"INNER://127.0.0.1:{inner},OUTER://127.0.8.{number}:{outer},"
-                                        f"BETWEEN://127.0.0.1:{between}",
-                "listener.security.protocol.map": "INNER:PLAINTEXT,OUTER:PLAINTEXT,"
-                                                  "BETWEEN:PLAINTEXT,CONTROLLER:PLAINTEXT",
-                "inter.broker.listener.name": "BETWEEN",
-            })
+            node.write_config(
+                **{
+                    "listeners": f"INNER://127.0.0.1:{inner},OUTER://0.0.0.0:{outer},"
+                    f"BETWEEN://127.0.0.1:{between},"
+                    f"CONTROLLER://127.0.0.1:{self.cluster.controller_port(number)}",
+                    "advertised.listeners": f"INNER://127.0.0.1:{inner},OUTER://127.0.8.{number}:{outer},"
+                    f"BETWEEN://127.0.0.1:{between}",
+                    "listener.security.protocol.map": "INNER:PLAINTEXT,OUTER:PLAINTEXT,"
+                    "BETWEEN:PLAINTEXT,CONTROLLER:PLAINTEXT",
+                    "inter.broker.listener.name": "BETWEEN",
+                }
+            )
         self.cluster.start()
 
     def inner(self, number):
@@ -184,13 +219,25 @@ class Listeners(unittest.TestCase):
     def test_metadata_returns_the_advertised_addresses_of_the_listener_that_the_client_used(self):
         self.assertEqual(
             self.addresses(f"127.0.0.1:{self.inner(1)}"),
-            {number: ("127.0.0.1", self.inner(number)) for number in (1, 2, 3)})
+            {number: ("127.0.0.1", self.inner(number)) for number in (1, 2, 3)},
+        )
         self.assertEqual(
             self.addresses(f"127.0.0.1:{self.outer(2)}"),
-            {number: (f"127.0.8.{number}", self.outer(number)) for number in (1, 2, 3)})
+            {number: (f"127.0.8.{number}", self.outer(number)) for number in (1, 2, 3)},
+        )
         inner, outer = (f"127.0.0.1:{self.inner(1)}", f"127.0.0.1:{self.outer(1)}")
-        run("topics", "--bootstrap-server", inner, "--create", "--topic", "orders",
-            "--partitions", "3", "--replication-factor", "3")
+        run(
+            "topics",
+            "--bootstrap-server",
+            inner,
+            "--create",
+            "--topic",
+            "orders",
+            "--partitions",
+            "3",
+            "--replication-factor",
+            "3",
+        )
         # With acks=all, this succeeds only if the followers replicate through the inter-broker listener.
         self.assertEqual(produce(outer, "orders", [b"v"]), [None])
         self.assertEqual(consume(inner, "orders", 1), [b"v"])
@@ -209,7 +256,7 @@ class Tools(unittest.TestCase):
     def test_features_tool_describes_upgrades_and_downgrades_features(self):
         def level():
             shown = self.tool("features", "describe").stdout
-            line = next(l for l in shown.splitlines() if "eligible.leader" in l)
+            line = next(row for row in shown.splitlines() if "eligible.leader" in row)
             return re.search(r"FinalizedVersionLevel: (\d+)", line).group(1)
 
         elr = "eligible.leader.replicas.version"
@@ -223,8 +270,7 @@ class Tools(unittest.TestCase):
         done = self.tool("features", "upgrade", "--release-version", "4.3").stdout
         self.assertIn(f"{elr} was upgraded to 1.\n", done)
         self.assertEqual(level(), "1")
-        failed = self.tool(
-            "features", "upgrade", "--feature", "metadata.version=99", check=False)
+        failed = self.tool("features", "upgrade", "--feature", "metadata.version=99", check=False)
         self.assertEqual(failed.returncode, 1)
         self.assertIn("Could not upgrade metadata.version to 99. The update failed", failed.stdout)
         self.assertIn("only supports versions 7-33", failed.stdout)
@@ -233,8 +279,11 @@ class Tools(unittest.TestCase):
     def test_dump_log_reads_segments_indexes_and_producer_snapshots(self):
         self.cluster.create_topic("dumped", 1, 3, segment_bytes=1_048_576, index_interval_bytes=100)
         errors = produce(
-            self.cluster.bootstrap, "dumped", [b"value-%d" % n for n in range(100)],
-            **{"batch.num.messages": 10, "enable.idempotence": True})
+            self.cluster.bootstrap,
+            "dumped",
+            [b"value-%d" % n for n in range(100)],
+            **{"batch.num.messages": 10, "enable.idempotence": True},
+        )
         self.assertEqual(set(errors), {None})
         node = self.cluster.nodes[self.cluster.leader("dumped", 0)]
         # A clean shutdown writes the indexes and producer snapshots.
@@ -252,43 +301,46 @@ class Tools(unittest.TestCase):
         payloads = re.findall(r"^\| offset: (\d+) .* payload: (\S+)$", shown, re.M)
         self.assertEqual(payloads, [(str(n), f"value-{n}") for n in range(100)])
         self.assertRegex(
-            shown, r"baseOffset: 0 lastOffset: \d+ count: \d+ baseSequence: 0 lastSequence: \d+ "
-                   r"producerId: \d+ producerEpoch: 0 partitionLeaderEpoch: \d+ "
-                   r"isTransactional: false isControl: false "
-                   r"deleteHorizonMs: OptionalLong.empty position: 0 CreateTime: \d+ size: \d+ "
-                   r"magic: 2 compresscodec: none crc: \d+ isvalid: true")
+            shown,
+            r"baseOffset: 0 lastOffset: \d+ count: \d+ baseSequence: 0 lastSequence: \d+ "
+            r"producerId: \d+ producerEpoch: 0 partitionLeaderEpoch: \d+ "
+            r"isTransactional: false isControl: false "
+            r"deleteHorizonMs: OptionalLong.empty position: 0 CreateTime: \d+ size: \d+ "
+            r"magic: 2 compresscodec: none crc: \d+ isvalid: true",
+        )
         self.assertEqual(len(re.findall(r"^\|", dump(f"{zero}.log"), re.M)), 0)
         positions = re.findall(r"^offset: (\d+) position: (\d+)$", dump(f"{zero}.index"), re.M)
         self.assertGreater(len(positions), 0)
-        self.assertIn(
-            f"{zero}.index passed sanity check.", dump(f"{zero}.index", "--index-sanity-check"))
+        self.assertIn(f"{zero}.index passed sanity check.", dump(f"{zero}.index", "--index-sanity-check"))
         times = re.findall(r"^timestamp: (\d+) offset: (\d+)$", dump(f"{zero}.timeindex"), re.M)
         self.assertEqual(times[-1], ("100", "99"))
         snapshots = sorted(glob.glob(os.path.join(place, "*.snapshot")))
         shown = dump(os.path.basename(snapshots[-1]))
         self.assertRegex(
-            shown, r"producerId: \d+ producerEpoch: 0 coordinatorEpoch: -1 "
-                   r"currentTxnFirstOffset: OptionalLong.empty lastTimestamp: \d+ "
-                   r"firstSequence: \d+ lastSequence: 99 lastOffset: 99 offsetDelta: \d+ "
-                   r"timestamp: \d+")
+            shown,
+            r"producerId: \d+ producerEpoch: 0 coordinatorEpoch: -1 "
+            r"currentTxnFirstOffset: OptionalLong.empty lastTimestamp: \d+ "
+            r"firstSequence: \d+ lastSequence: 99 lastOffset: 99 offsetDelta: \d+ "
+            r"timestamp: \d+",
+        )
 
     def test_dump_log_reads_the_metadata_log_and_its_snapshots(self):
         self.cluster.create_topic("in-the-log")
-        metadata = os.path.join(
-            self.cluster.nodes[1].properties["log.dirs"], "__cluster_metadata-0")
+        metadata = os.path.join(self.cluster.nodes[1].properties["log.dirs"], "__cluster_metadata-0")
         shown = run(
-            "dump-log", "--cluster-metadata-decoder", "--files",
-            os.path.join(metadata, "0" * 20 + ".log")).stdout
+            "dump-log", "--cluster-metadata-decoder", "--files", os.path.join(metadata, "0" * 20 + ".log")
+        ).stdout
         payloads = [json.loads(p) for p in re.findall(r"payload: (\{.*\})$", shown, re.M)]
         topics = [p["data"]["name"] for p in payloads if p["type"] == "TOPIC_RECORD"]
         self.assertIn("in-the-log", topics)
         self.assertIn(" LeaderChange: {", shown)
-        levels = {p["data"]["name"]: p["data"]["featureLevel"]
-                  for p in payloads if p["type"] == "FEATURE_LEVEL_RECORD"}
+        levels = {p["data"]["name"]: p["data"]["featureLevel"] for p in payloads if p["type"] == "FEATURE_LEVEL_RECORD"}
         self.assertEqual(levels["metadata.version"], 30)
         shown = run(
-            "dump-log", "--cluster-metadata-decoder", "--files",
-            os.path.join(self.cluster.nodes[1].properties["log.dirs"], "bootstrap.checkpoint")
+            "dump-log",
+            "--cluster-metadata-decoder",
+            "--files",
+            os.path.join(self.cluster.nodes[1].properties["log.dirs"], "bootstrap.checkpoint"),
         ).stdout
         self.assertIn("KRaft bootstrap snapshot", shown)
         self.assertIn('"featureLevel":30', shown)

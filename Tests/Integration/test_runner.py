@@ -37,10 +37,12 @@ class Priorities(unittest.TestCase):
     def test_the_modules_of_a_changed_component_run_first(self):
         order = priorities.in_order(priorities.DEFERRABLE, ["Sources/Schemas/Avro/Avro.md"], "commit")
         affected = set(priorities.COMPONENTS["schemas"].deferrable)
-        self.assertEqual(set(order[:len(affected)]), affected)
+        self.assertEqual(set(order[: len(affected)]), affected)
 
     def test_a_changed_test_module_runs_first(self):
-        self.assertEqual(priorities.in_order(priorities.DEFERRABLE, ["Tests/Integration/test_up.py"], "a")[0], "test_up")
+        self.assertEqual(
+            priorities.in_order(priorities.DEFERRABLE, ["Tests/Integration/test_up.py"], "a")[0], "test_up"
+        )
 
     def test_every_deferrable_module_runs_first_at_some_commit(self):
         first = {priorities.in_order(priorities.DEFERRABLE, [], str(commit))[0] for commit in range(1000)}

@@ -6,7 +6,6 @@ import random
 import re
 import threading
 import time
-import unittest
 import zlib
 
 import fastavro
@@ -18,8 +17,10 @@ from sink_test_case import DEAD_LETTERS, PLAIN_JSON, SinkTestCase, dotted
 from standalone_worker import MARTLET
 
 PARTITIONERS = "io.confluent.connect.storage.partitioner."
-BYTES = {"format_class": "io.confluent.connect.s3.format.bytearray.ByteArrayFormat",
-         "value_converter": "ByteArrayConverter"}
+BYTES = {
+    "format_class": "io.confluent.connect.s3.format.bytearray.ByteArrayFormat",
+    "value_converter": "ByteArrayConverter",
+}
 AVRO = {"format_class": "io.confluent.connect.s3.format.avro.AvroFormat", "value_converter_schemas_enable": "true"}
 
 
@@ -48,27 +49,49 @@ class S3Sink(SinkTestCase):
         return exchange(self.store.port, request.command, request.path, request.body, dict(request.headers))
 
     def config(self, name, **settings):
-        return {"connector.class": "io.confluent.connect.s3.S3SinkConnector", "topics": name, **PLAIN_JSON,
-                "store.url": self.proxy.url, "s3.bucket.name": BUCKET, "aws.access.key.id": ACCESS_KEY,
-                "aws.secret.access.key": SECRET_KEY, "flush.size": "3", "s3.retry.backoff.ms": "20",
-                "format.class": "io.confluent.connect.s3.format.json.JsonFormat", **dotted(settings)}
+        return {
+            "connector.class": "io.confluent.connect.s3.S3SinkConnector",
+            "topics": name,
+            **PLAIN_JSON,
+            "store.url": self.proxy.url,
+            "s3.bucket.name": BUCKET,
+            "aws.access.key.id": ACCESS_KEY,
+            "aws.secret.access.key": SECRET_KEY,
+            "flush.size": "3",
+            "s3.retry.backoff.ms": "20",
+            "format.class": "io.confluent.connect.s3.format.json.JsonFormat",
+            **dotted(settings),
+        }
 
     def sink(self, name, **settings):
         self.create(name, self.config(name, **settings))
 
     def ids(self, name):
         objects = self.store.objects(f"topics/{name}")
-        return {key: [row["id"] for row in (
-            fastavro.reader(io.BytesIO(body)) if key.endswith(".avro") else map(json.loads, body.splitlines()))]
-            for key, body in objects.items()}
+        return {
+            key: [
+                row["id"]
+                for row in (
+                    fastavro.reader(io.BytesIO(body)) if key.endswith(".avro") else map(json.loads, body.splitlines())
+                )
+            ]
+            for key, body in objects.items()
+        }
 
     def test_objects_have_confluents_names_and_only_complete_batches_are_committed(self):
         self.produce("names", rows(range(7)))
-        self.sink("names", transforms="t", transforms_t_type="RegexRouter", transforms_t_regex=".*",
-                  transforms_t_replacement="other")
+        self.sink(
+            "names",
+            transforms="t",
+            transforms_t_type="RegexRouter",
+            transforms_t_regex=".*",
+            transforms_t_replacement="other",
+        )
         self.wait_for_commit("names", 6)
-        self.assertEqual(self.ids("names"), {"partition=0/names+0+0000000000.json": [0, 1, 2],
-                                             "partition=0/names+0+0000000003.json": [3, 4, 5]})
+        self.assertEqual(
+            self.ids("names"),
+            {"partition=0/names+0+0000000000.json": [0, 1, 2], "partition=0/names+0+0000000003.json": [3, 4, 5]},
+        )
         self.assertEqual(self.store.keys("topics/_rotations/names"), [])
 
     def test_no_offset_inside_a_batch_is_committed_while_an_upload_is_retried(self):
@@ -86,6 +109,7 @@ class S3Sink(SinkTestCase):
     def test_a_schema_change_starts_a_new_object(self):
         def record(kind, number):
             return {"schema": {"type": "struct", "fields": [{"field": "id", "type": kind}]}, "payload": {"id": number}}
+
         self.produce("schemas", [record("int32", 0), *(record("int64", number) for number in (1, 2, 3))])
         self.sink("schemas", value_converter_schemas_enable="true")
         self.wait_for_commit("schemas", 4)
@@ -96,8 +120,10 @@ class S3Sink(SinkTestCase):
         for codec in "null", "deflate", "snappy", "zstandard":
             self.sink(codec, topics="avro", topics_dir=f"topics/{codec}", avro_codec=codec, **AVRO)
             self.wait_for_commit(codec, 4)
-            self.assertEqual(self.ids(f"{codec}/avro"), {"partition=0/avro+0+0000000000.avro": [0],
-                                                         "partition=0/avro+0+0000000001.avro": [1, 2, 3]})
+            self.assertEqual(
+                self.ids(f"{codec}/avro"),
+                {"partition=0/avro+0+0000000000.avro": [0], "partition=0/avro+0+0000000001.avro": [1, 2, 3]},
+            )
             body = self.store.get(f"topics/{codec}/avro/partition=0/avro+0+0000000001.avro")
             file = fastavro.reader(io.BytesIO(body))
             self.assertEqual((file.codec, file.writer_schema["connect.name"]), (codec, "Row"))
@@ -110,6 +136,7 @@ class S3Sink(SinkTestCase):
             is_new = "uploadId" in request.path and request.path not in seen
             seen.add(request.path)
             return (503, {}, b"") if is_new else self.forward(request)
+
         self.proxy.respond = fail_once
         sizes = [400_000] * 14 + [1]
         self.produce("parts", [with_schema({"id": number, "kind": "k" * size}) for number, size in enumerate(sizes)])
@@ -119,13 +146,28 @@ class S3Sink(SinkTestCase):
         self.assertEqual(sum("partNumber" in path for path in seen), 2)
 
     def test_the_field_partitioner_signs_unusual_names_and_reports_records_without_the_field(self):
-        self.produce("fields", [{"id": 0, "kind": "a b+é"}, {"id": 1}, {"id": 2, "kind": 7}, None,
-                                {"id": 4, "kind": "x/../y"}, {"id": 5, "kind": "a b+é"}])
-        self.sink("fields", partitioner_class=PARTITIONERS + "FieldPartitioner", partition_field_name="kind",
-                  errors_deadletterqueue_topic_name="fields-dead", **DEAD_LETTERS)
+        self.produce(
+            "fields",
+            [
+                {"id": 0, "kind": "a b+é"},
+                {"id": 1},
+                {"id": 2, "kind": 7},
+                None,
+                {"id": 4, "kind": "x/../y"},
+                {"id": 5, "kind": "a b+é"},
+            ],
+        )
+        self.sink(
+            "fields",
+            partitioner_class=PARTITIONERS + "FieldPartitioner",
+            partition_field_name="kind",
+            errors_deadletterqueue_topic_name="fields-dead",
+            **DEAD_LETTERS,
+        )
         self.wait_for_commit("fields", 6)
-        self.assertEqual(self.ids("fields"), {"kind=a b+é/fields+0+0000000000.json": [0, 5],
-                                              "kind=7/fields+0+0000000002.json": [2]})
+        self.assertEqual(
+            self.ids("fields"), {"kind=a b+é/fields+0+0000000000.json": [0, 5], "kind=7/fields+0+0000000002.json": [2]}
+        )
         self.assertEqual(len(self.reader.read("fields-dead")), 3)
 
     def test_field_values_that_s3_would_reject_are_dead_letters_and_all_others_keep_their_bytes(self):
@@ -133,17 +175,32 @@ class S3Sink(SinkTestCase):
         stored = ["\u00e9", "e\u0301", "a/\u0301b", "100%?#&=", "tab\t*", "\U0001f600"]
         rejected = ["a\0b", "a/./b", "/".join(["x" * 99] * 6)]
         self.produce(topic, [{"id": number, "kind": kind} for number, kind in enumerate(rejected + stored)])
-        self.sink("odd", topics=topic, partitioner_class="FieldPartitioner", partition_field_name="kind",
-                  flush_size=len(stored), errors_deadletterqueue_topic_name="odd-dead", **DEAD_LETTERS)
+        self.sink(
+            "odd",
+            topics=topic,
+            partitioner_class="FieldPartitioner",
+            partition_field_name="kind",
+            flush_size=len(stored),
+            errors_deadletterqueue_topic_name="odd-dead",
+            **DEAD_LETTERS,
+        )
         self.wait_for_commit("odd", 9)
-        self.assertEqual(self.ids(topic), {f"kind={kind}/{topic}+0+{number:010}.json": [number]
-                                           for number, kind in enumerate(stored, 3)})
+        self.assertEqual(
+            self.ids(topic),
+            {f"kind={kind}/{topic}+0+{number:010}.json": [number] for number, kind in enumerate(stored, 3)},
+        )
         self.assertEqual(len(self.reader.read("odd-dead")), 3)
 
     def test_extreme_record_times_do_not_stop_the_worker(self):
-        self.produce("extremes", [{"id": 0, "timestamp": time} for time in (2**63 - 1, -2**63, -1)])
-        self.sink("extremes", partitioner_class="HourlyPartitioner", timestamp_extractor="RecordField",
-                  timezone="Asia/Tokyo", rotate_interval_ms=1000, flush_size=1)
+        self.produce("extremes", [{"id": 0, "timestamp": time} for time in (2**63 - 1, -(2**63), -1)])
+        self.sink(
+            "extremes",
+            partitioner_class="HourlyPartitioner",
+            timestamp_extractor="RecordField",
+            timezone="Asia/Tokyo",
+            rotate_interval_ms=1000,
+            flush_size=1,
+        )
         self.wait_for_commit("extremes", 3)
 
     def test_a_batch_of_many_objects_is_completed_by_a_slow_store_that_often_fails(self):
@@ -151,16 +208,24 @@ class S3Sink(SinkTestCase):
             time.sleep(0.1)
             fails = is_flaky and request.command == "PUT" and len(self.proxy.requests) % 3 == 0
             return (503, {}, b"") if fails else self.forward(request)
+
         # SeaweedFS can take 20 s for its first upload, which would exceed the poll interval below.
         self.produce("first", rows(range(3)))
         self.sink("first")
         self.wait_for_commit("first", 3)
         self.proxy.respond = respond
         self.produce("many", [{"id": number, "kind": number} for number in range(80)])
-        for name, is_flaky in ("slow", False), ("flaky", True):
-            self.sink(name, topics="many", topics_dir=f"topics/{name}", partitioner_class="FieldPartitioner",
-                      partition_field_name="kind", flush_size=80, s3_part_retries=2,
-                      consumer_override_max_poll_interval_ms=7000)
+        for name, is_flaky in ("slow", False), ("flaky", True):  # noqa: B007 (`respond` reads the variable)
+            self.sink(
+                name,
+                topics="many",
+                topics_dir=f"topics/{name}",
+                partitioner_class="FieldPartitioner",
+                partition_field_name="kind",
+                flush_size=80,
+                s3_part_retries=2,
+                consumer_override_max_poll_interval_ms=7000,
+            )
             self.wait_for_commit(name, 80)
             self.assertEqual(sorted(self.ids(f"{name}/many").values()), [[number] for number in range(80)])
         self.assertEqual(sum("/slow/" in request.path for request in self.proxy.requests), 80)
@@ -184,6 +249,7 @@ class S3Sink(SinkTestCase):
                 self.forward(request)
                 return None
             return 404, {}, b"<Error><Code>NoSuchUpload</Code></Error>"
+
         self.proxy.respond = respond
         values = [bytes([number]) * 500_000 for number in range(13)]
         self.produce("lost", values)
@@ -201,42 +267,85 @@ class S3Sink(SinkTestCase):
                 producer.produce("moving", json.dumps(row), partition=row["id"] % 4)
             producer.flush(120)
             count = len(self.proxy.requests)
-            self.worker.create("moving", self.config(
-                "moving", tasks_max=tasks, flush_size=7, rotate_schedule_interval_ms=300,
-                partitioner_class="FieldPartitioner", partition_field_name="kind"))
+            self.worker.create(
+                "moving",
+                self.config(
+                    "moving",
+                    tasks_max=tasks,
+                    flush_size=7,
+                    rotate_schedule_interval_ms=300,
+                    partitioner_class="FieldPartitioner",
+                    partition_field_name="kind",
+                ),
+            )
             eventually(lambda: len(self.proxy.requests) > count + 20, "uploads")
 
         def committed():
             offsets = self.worker.request("GET", "/connectors/moving/offsets")[1]["offsets"]
             return sum(entry["offset"]["kafka_offset"] for entry in offsets)
+
         self.worker.wait("moving", lambda: committed() == total, "all offsets")
         self.assertEqual(sorted(sum(self.ids("moving").values(), [])), list(range(total)))
 
     def test_time_partitioners_use_the_local_time_of_the_record(self):
         # Summer time began in Paris at 2024-03-31T01:00:00Z.
         times = ["2024-03-31T00:59:59.9Z", "2024-03-31T03:00:00+02:00", 1711847100000, "2024-04-01"]
-        self.produce("times", [{"id": index, "at": {"t": time}} for index, time in enumerate(times)],
-                     timestamps=[1711839599000, 1711839600000, 1711839601000, 1711839602000])
-        self.sink("times", partitioner_class=PARTITIONERS + "HourlyPartitioner", timezone="Europe/Paris", flush_size=9,
-                  timestamp_extractor="RecordField", timestamp_field="at.t", rotate_interval_ms=3_600_000)
-        self.sink("days", topics="times", topics_dir="topics/days", timezone="Europe/Paris", flush_size=4,
-                  partitioner_class=PARTITIONERS + "TimeBasedPartitioner", timestamp_extractor="Record",
-                  path_format="'d'=YYYY-MM-dd", partition_duration_ms=86_400_000)
+        self.produce(
+            "times",
+            [{"id": index, "at": {"t": time}} for index, time in enumerate(times)],
+            timestamps=[1711839599000, 1711839600000, 1711839601000, 1711839602000],
+        )
+        self.sink(
+            "times",
+            partitioner_class=PARTITIONERS + "HourlyPartitioner",
+            timezone="Europe/Paris",
+            flush_size=9,
+            timestamp_extractor="RecordField",
+            timestamp_field="at.t",
+            rotate_interval_ms=3_600_000,
+        )
+        self.sink(
+            "days",
+            topics="times",
+            topics_dir="topics/days",
+            timezone="Europe/Paris",
+            flush_size=4,
+            partitioner_class=PARTITIONERS + "TimeBasedPartitioner",
+            timestamp_extractor="Record",
+            path_format="'d'=YYYY-MM-dd",
+            partition_duration_ms=86_400_000,
+        )
         self.wait_for_commit("times", 3)
         self.wait_for_commit("days", 4)
-        self.assertEqual(self.ids("times"), {"year=2024/month=03/day=31/hour=01/times+0+0000000000.json": [0],
-                                             "year=2024/month=03/day=31/hour=03/times+0+0000000001.json": [1, 2]})
-        self.assertEqual(self.ids("days/times"), {"d=2024-03-30/times+0+0000000000.json": [0],
-                                                  "d=2024-03-31/times+0+0000000001.json": [1, 2, 3]})
+        self.assertEqual(
+            self.ids("times"),
+            {
+                "year=2024/month=03/day=31/hour=01/times+0+0000000000.json": [0],
+                "year=2024/month=03/day=31/hour=03/times+0+0000000001.json": [1, 2],
+            },
+        )
+        self.assertEqual(
+            self.ids("days/times"),
+            {"d=2024-03-30/times+0+0000000000.json": [0], "d=2024-03-31/times+0+0000000001.json": [1, 2, 3]},
+        )
 
     def test_a_time_field_may_lack_seconds_or_have_a_space_before_the_time(self):
-        times = ["2024-03-01T10:30Z", "2024-03-01T12:30+02:00", "2024-03-01T10", "2024-03-01T09-01",
-                 "2024-03-01 10:30:00.5", "2024-02-29 23:30:00-11", "2024-03-01 10:30", "2024-03-01 11:30+01:00"]
+        times = [
+            "2024-03-01T10:30Z",
+            "2024-03-01T12:30+02:00",
+            "2024-03-01T10",
+            "2024-03-01T09-01",
+            "2024-03-01 10:30:00.5",
+            "2024-02-29 23:30:00-11",
+            "2024-03-01 10:30",
+            "2024-03-01 11:30+01:00",
+        ]
         self.produce("short", [{"id": index, "timestamp": time} for index, time in enumerate(times)])
         self.sink("short", partitioner_class="HourlyPartitioner", timestamp_extractor="RecordField", flush_size=8)
         self.wait_for_commit("short", 8)
-        self.assertEqual(self.ids("short"),
-                         {"year=2024/month=03/day=01/hour=10/short+0+0000000000.json": list(range(8))})
+        self.assertEqual(
+            self.ids("short"), {"year=2024/month=03/day=01/hour=10/short+0+0000000000.json": list(range(8))}
+        )
 
     def test_a_multipart_gzip_object_is_complete_although_every_request_fails_once(self):
         seen = set()
@@ -250,11 +359,18 @@ class S3Sink(SinkTestCase):
                 return None
             is_completion = request.command == "POST" and "uploadId" in request.path
             return 200 if is_completion else 503, {}, b"<Error><Code>SlowDown</Code></Error>"
+
         self.proxy.respond = fail_once
         values = [random.Random(seed).randbytes(400_000) for seed in range(30)]
         self.produce("large", values)
-        self.sink("large", flush_size=30, s3_part_size=5 << 20, s3_compression_type="gzip",
-                  format_bytearray_separator="\\r\\n", **BYTES)
+        self.sink(
+            "large",
+            flush_size=30,
+            s3_part_size=5 << 20,
+            s3_compression_type="gzip",
+            format_bytearray_separator="\\r\\n",
+            **BYTES,
+        )
         self.wait_for_commit("large", 30)
         member = zlib.decompressobj(wbits=31)
         contents = member.decompress(self.store.get("topics/large/partition=0/large+0+0000000000.bin.gz"))
@@ -271,8 +387,14 @@ class S3Sink(SinkTestCase):
 
     def test_the_memory_limit_completes_objects_early_or_fails_the_task(self):
         self.produce("memory", [{"id": number, "kind": number} for number in range(40)])
-        settings = dict(topics="memory", partitioner_class="FieldPartitioner", partition_field_name="kind",
-                        s3_compression_type="gzip", s3_buffer_bytes_max=5 << 20, flush_size=99)
+        settings = dict(
+            topics="memory",
+            partitioner_class="FieldPartitioner",
+            partition_field_name="kind",
+            s3_compression_type="gzip",
+            s3_buffer_bytes_max=5 << 20,
+            flush_size=99,
+        )
         self.sink("memory-fails", **settings)
         self.assertIn("s3.buffer.bytes.max", self.failure("memory-fails"))
         self.sink("memory", rotate_schedule_interval_ms=86_400_000, **settings)
@@ -284,8 +406,15 @@ class S3Sink(SinkTestCase):
         for number in range(160):
             producer.produce("wide", json.dumps({"id": number, "kind": number}), partition=number % 2)
         producer.flush(120)
-        self.sink("wide", partitioner_class="FieldPartitioner", partition_field_name="kind", flush_size=999,
-                  s3_compression_type="gzip", s3_buffer_bytes_max=5 << 20, rotate_schedule_interval_ms=86_400_000)
+        self.sink(
+            "wide",
+            partitioner_class="FieldPartitioner",
+            partition_field_name="kind",
+            flush_size=999,
+            s3_compression_type="gzip",
+            s3_buffer_bytes_max=5 << 20,
+            rotate_schedule_interval_ms=86_400_000,
+        )
         self.worker.wait("wide", lambda: len(self.store.keys("topics/wide")) >= 120, "early objects")
         # The limit holds about 20 compressors. Without a check within a put, each partition would form one batch.
         sizes = re.findall(r"batchWritten connector=wide .* records=(\d+)", self.worker.log())
@@ -298,13 +427,25 @@ class S3Sink(SinkTestCase):
             producer.produce("full", json.dumps({"id": number, "kind": number}), partition=number % 3)
         producer.flush(120)
         # The limit holds the 12 compressors of one batch, but not those of two.
-        self.sink("full", partitioner_class="FieldPartitioner", partition_field_name="kind", flush_size=12,
-                  s3_compression_type="gzip", s3_buffer_bytes_max=5 << 20)
+        self.sink(
+            "full",
+            partitioner_class="FieldPartitioner",
+            partition_field_name="kind",
+            flush_size=12,
+            s3_compression_type="gzip",
+            s3_buffer_bytes_max=5 << 20,
+        )
         self.worker.wait("full", lambda: len(self.store.keys("topics/full")) == 36, "all objects")
 
     def test_a_replay_repeats_the_batches_and_directories_that_the_clock_selected(self):
-        self.sink("replay", flush_size=99, rotate_schedule_interval_ms=300, partitioner_class="TimeBasedPartitioner",
-                  path_format="HHmmss", partition_duration_ms=1000)
+        self.sink(
+            "replay",
+            flush_size=99,
+            rotate_schedule_interval_ms=300,
+            partitioner_class="TimeBasedPartitioner",
+            path_format="HHmmss",
+            partition_duration_ms=1000,
+        )
         for end in (2, 4, 6):
             self.produce("replay", rows(range(end - 2, end)))
             self.wait_for_commit("replay", end)
@@ -332,9 +473,16 @@ class S3Sink(SinkTestCase):
             self.worker.kill()
             killed.set()
             return None
+
         self.proxy.respond = kill_after_upload
-        config = self.config(name, flush_size=40, rotate_schedule_interval_ms=200,
-                             partitioner_class="FieldPartitioner", partition_field_name="kind", **settings)
+        config = self.config(
+            name,
+            flush_size=40,
+            rotate_schedule_interval_ms=200,
+            partitioner_class="FieldPartitioner",
+            partition_field_name="kind",
+            **settings,
+        )
         self.create(name, config)
         total = 0
         for uploads in (6, 1, 7):
@@ -361,27 +509,46 @@ class S3Sink(SinkTestCase):
         self.assertNotIn("wrong-secret", self.worker.log())
 
     def test_unsupported_and_incomplete_settings_are_rejected(self):
-        for settings, text in (({"format_class": "io.confluent.connect.s3.format.parquet.ParquetFormat"}, "AvroFormat"),
-                               ({"s3_sse_customer_key": "k"}, "not supported"), ({"timezone": "Mars"}, "time zone"),
-                               ({"partitioner_class": "FieldPartitioner"}, "partition.field.name"),
-                               ({"partitioner_class": "com.example.DailyPartitioner"}, "one of Confluent's"),
-                               ({"s3_schema_partition_affix_type": "PREFIX"}, "Only the value NONE"),
-                               ({"format_json_schema_enable": "true"}, "Only the value false"),
-                               ({"rotate_file_on_partition_change": "false"}, "Only the value true"),
-                               ({"storage_class": "com.example.EncryptedStorage"}, "S3Storage"),
-                               ({"partitioner_class": "TimeBasedPartitioner", "partition_duration_ms": 1000,
-                                 "path_format": "YYYY/MMMM", "locale": "fr-FR"}, "always English")):
+        for settings, text in (
+            ({"format_class": "io.confluent.connect.s3.format.parquet.ParquetFormat"}, "AvroFormat"),
+            ({"s3_sse_customer_key": "k"}, "not supported"),
+            ({"timezone": "Mars"}, "time zone"),
+            ({"partitioner_class": "FieldPartitioner"}, "partition.field.name"),
+            ({"partitioner_class": "com.example.DailyPartitioner"}, "one of Confluent's"),
+            ({"s3_schema_partition_affix_type": "PREFIX"}, "Only the value NONE"),
+            ({"format_json_schema_enable": "true"}, "Only the value false"),
+            ({"rotate_file_on_partition_change": "false"}, "Only the value true"),
+            ({"storage_class": "com.example.EncryptedStorage"}, "S3Storage"),
+            (
+                {
+                    "partitioner_class": "TimeBasedPartitioner",
+                    "partition_duration_ms": 1000,
+                    "path_format": "YYYY/MMMM",
+                    "locale": "fr-FR",
+                },
+                "always English",
+            ),
+        ):
             self.assert_rejected(self.config("t", **settings), text)
         self.assert_rejected(self.config("t", store_url="http://user:secret@host"), "must not contain credentials")
 
     def test_a_typical_configuration_of_confluents_connector_is_accepted(self):
         self.produce("typical", rows(range(3)), timestamps=[1711839599000] * 3)
-        self.sink("typical", storage_class="io.confluent.connect.s3.storage.S3Storage", schema_compatibility="NONE",
-                  schema_generator_class="io.confluent.connect.storage.hive.schema.DefaultSchemaGenerator",
-                  s3_credentials_provider_class="com.amazonaws.auth.DefaultAWSCredentialsProviderChain",
-                  partitioner_class=PARTITIONERS + "TimeBasedPartitioner", partition_duration_ms=3600000,
-                  path_format="'year'=YYYY/'month'=MM/'day'=dd", locale="de-DE", timestamp_extractor="Record",
-                  s3_wan_mode="false", s3_schema_partition_affix_type="NONE", store_kafka_keys="false")
+        self.sink(
+            "typical",
+            storage_class="io.confluent.connect.s3.storage.S3Storage",
+            schema_compatibility="NONE",
+            schema_generator_class="io.confluent.connect.storage.hive.schema.DefaultSchemaGenerator",
+            s3_credentials_provider_class="com.amazonaws.auth.DefaultAWSCredentialsProviderChain",
+            partitioner_class=PARTITIONERS + "TimeBasedPartitioner",
+            partition_duration_ms=3600000,
+            path_format="'year'=YYYY/'month'=MM/'day'=dd",
+            locale="de-DE",
+            timestamp_extractor="Record",
+            s3_wan_mode="false",
+            s3_schema_partition_affix_type="NONE",
+            store_kafka_keys="false",
+        )
         self.wait_for_commit("typical", 3)
         self.assertEqual(self.ids("typical"), {"year=2024/month=03/day=30/typical+0+0000000000.json": [0, 1, 2]})
 
@@ -392,24 +559,36 @@ class S3Sink(SinkTestCase):
         def issue(request):
             roles = "/latest/meta-data/iam/security-credentials/"
             proof = request.headers["X-aws-ec2-metadata-token"] or request.headers["Authorization"]
-            bodies = {("/latest/api/token", None): b"session", (roles, "session"): b"r", (roles + "r", "session"): role,
-                      ("/container", "t+1"): role}
+            bodies = {
+                ("/latest/api/token", None): b"session",
+                (roles, "session"): b"r",
+                (roles + "r", "session"): role,
+                ("/container", "t+1"): role,
+            }
             body = identity.encode() if b"WebIdentityToken=t%2B1" in request.body else bodies.get((request.path, proof))
             return (200, {}, body) if body else (403, {}, b"")
+
         url, token, profiles = self.endpoint(issue).url, f"{self.directory}/token", f"{self.directory}/profiles"
         with open(token, "w") as first, open(profiles, "w") as second:
             first.write("t+1\n")
-            second.write(f"[default]\naws_access_key_id=x\n[p]\naws_access_key_id = {ACCESS_KEY}\n"
-                         f"aws_secret_access_key = {SECRET_KEY}\n")
+            second.write(
+                f"[default]\naws_access_key_id=x\n[p]\naws_access_key_id = {ACCESS_KEY}\n"
+                f"aws_secret_access_key = {SECRET_KEY}\n"
+            )
         self.produce("roles", rows(range(3)))
         self.addCleanup(setattr, self.worker, "command", MARTLET)
-        for index, environment in enumerate((
+        for index, environment in enumerate(
+            (
                 {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY},
                 {"AWS_WEB_IDENTITY_TOKEN_FILE": token, "AWS_ROLE_ARN": "arn", "AWS_ENDPOINT_URL_STS": url},
                 {"AWS_SHARED_CREDENTIALS_FILE": profiles, "AWS_PROFILE": "p"},
-                {"AWS_CONTAINER_CREDENTIALS_FULL_URI": url + "/container",
-                 "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": token},
-                {"AWS_EC2_METADATA_SERVICE_ENDPOINT": url})):
+                {
+                    "AWS_CONTAINER_CREDENTIALS_FULL_URI": url + "/container",
+                    "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": token,
+                },
+                {"AWS_EC2_METADATA_SERVICE_ENDPOINT": url},
+            )
+        ):
             self.worker.command = ["env", "-i", *(f"{name}={value}" for name, value in environment.items()), *MARTLET]
             self.restart_worker()
             self.sink(f"roles-{index}", topics="roles", aws_access_key_id="")

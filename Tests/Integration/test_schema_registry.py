@@ -6,8 +6,9 @@ import random
 import tempfile
 import unittest
 
-from cluster import Cluster, run
 from confluent_kafka import Producer
+
+from cluster import Cluster, run
 from schema_registry import FAST_GROUPS, Rest, record_schema, registry_port, wait_until
 
 OPTIONAL = {"name": "note", "type": ["null", "string"], "default": None}
@@ -30,25 +31,38 @@ class RestAPI(RegistryInBroker):
         self.assertEqual(self.rest.register("same/2", " " + schema), first["id"])
         self.assertEqual(self.rest.ok("GET", f"/schemas/ids/{first['id']}/subjects"), ["same-1", "same/2"])
         self.assertEqual(self.rest.ok("GET", f"/schemas/guids/{first['guid']}")["schema"], first["schema"])
-        self.assertEqual(self.rest.ok("GET", f"/schemas/guids/{first['guid']}/ids"), [{"context": ".", "id": first["id"]}])
+        self.assertEqual(
+            self.rest.ok("GET", f"/schemas/guids/{first['guid']}/ids"), [{"context": ".", "id": first["id"]}]
+        )
         self.assertEqual(self.rest.ok("POST", "/subjects/same%2F2", {"schema": schema})["version"], 1)
 
     def test_a_rejection_names_the_field_and_shows_an_example_and_a_fix(self):
         self.rest.register("rejected", record_schema("R", "a"))
-        status, body = self.rest.call("POST", "/subjects/rejected/versions", {"schema": record_schema("R", "a", "email")})
+        status, body = self.rest.call(
+            "POST", "/subjects/rejected/versions", {"schema": record_schema("R", "a", "email")}
+        )
         self.assertEqual((status, body["error_code"]), (409, 409))
-        self.assertRegex(body["message"], r"READER_FIELD_MISSING_DEFAULT_VALUE.*email.*example:'\{\"a\":.*suggestion:'.*default")
+        self.assertRegex(
+            body["message"], r"READER_FIELD_MISSING_DEFAULT_VALUE.*email.*example:'\{\"a\":.*suggestion:'.*default"
+        )
 
     def test_each_compatibility_level_checks_its_directions_and_versions(self):
-        versions = [record_schema("L", "a"), record_schema("L", {"name": "a", "type": "string", "default": ""}),
-                    record_schema("L", OPTIONAL)]
+        versions = [
+            record_schema("L", "a"),
+            record_schema("L", {"name": "a", "type": "string", "default": ""}),
+            record_schema("L", OPTIONAL),
+        ]
         # The candidate reads no version with the field a, and the first version cannot read it either.
         for level, candidate, expected in [
-                ("BACKWARD", record_schema("L", {"name": "a", "type": "int", "default": 0}), True),
-                ("BACKWARD_TRANSITIVE", record_schema("L", {"name": "a", "type": "int", "default": 0}), False),
-                ("FORWARD", record_schema("L", "b"), True), ("FORWARD_TRANSITIVE", record_schema("L", "b"), False),
-                ("FULL", record_schema("L", "b"), False), ("FULL", record_schema("L"), True),
-                ("FULL_TRANSITIVE", record_schema("L"), False), ("NONE", '"int"', True)]:
+            ("BACKWARD", record_schema("L", {"name": "a", "type": "int", "default": 0}), True),
+            ("BACKWARD_TRANSITIVE", record_schema("L", {"name": "a", "type": "int", "default": 0}), False),
+            ("FORWARD", record_schema("L", "b"), True),
+            ("FORWARD_TRANSITIVE", record_schema("L", "b"), False),
+            ("FULL", record_schema("L", "b"), False),
+            ("FULL", record_schema("L"), True),
+            ("FULL_TRANSITIVE", record_schema("L"), False),
+            ("NONE", '"int"', True),
+        ]:
             with self.subTest(level):
                 self.rest.ok("PUT", "/config/levels", {"compatibility": "NONE"})
                 for version in versions:
@@ -74,9 +88,13 @@ class RestAPI(RegistryInBroker):
     def test_import_mode_keeps_ids_and_each_context_counts_its_own(self):
         self.rest.ok("PUT", "/contexts/.imported/mode", {"mode": "IMPORT"})
         self.assertEqual(self.rest.register(":.imported:s", '"int"', id=500, version=7), 500)
-        self.assertEqual(self.rest.error("POST", "/subjects/:.imported:t/versions", {"schema": '"long"', "id": 500}), 42205)
+        self.assertEqual(
+            self.rest.error("POST", "/subjects/:.imported:t/versions", {"schema": '"long"', "id": 500}), 42205
+        )
         self.rest.ok("PUT", "/mode/:.imported:", {"mode": "READWRITE"})
-        self.assertEqual(self.rest.ok("POST", "/contexts/.imported/subjects/s/versions", {"schema": '"long"'})["id"], 501)
+        self.assertEqual(
+            self.rest.ok("POST", "/contexts/.imported/subjects/s/versions", {"schema": '"long"'})["id"], 501
+        )
         self.assertEqual(self.rest.ok("GET", "/subjects/:.imported:s/versions"), [7, 8])
         self.assertEqual(self.rest.register(":.other:s", '"long"'), 1)
         self.assertEqual(self.rest.error("DELETE", "/contexts/.imported"), 42211)
@@ -86,8 +104,14 @@ class RestAPI(RegistryInBroker):
 
     def test_metadata_and_rules_are_merged_and_an_alias_redirects(self):
         rule = {"name": "positive", "kind": "CONDITION", "mode": "WRITE", "type": "CEL", "expr": "message > 0"}
-        self.rest.ok("PUT", "/config/contract", {
-            "defaultMetadata": {"properties": {"owner": "a", "tier": "1"}}, "overrideRuleSet": {"domainRules": [rule]}})
+        self.rest.ok(
+            "PUT",
+            "/config/contract",
+            {
+                "defaultMetadata": {"properties": {"owner": "a", "tier": "1"}},
+                "overrideRuleSet": {"domainRules": [rule]},
+            },
+        )
         self.rest.ok("PUT", "/config/nickname", {"alias": "contract"})
         self.rest.register("nickname", '"int"', metadata={"properties": {"owner": "b"}})
         found = self.rest.ok("GET", "/subjects/contract/metadata?key=owner&value=b")
@@ -102,20 +126,29 @@ class BadInput(RegistryInBroker):
         path = "/subjects/bad/versions"
         missing = [{"name": "X", "subject": "missing", "version": 1}]
         for code, method, target, body in [
-                (400, "POST", path, b"{"), (400, "POST", path, b"[" * 100_000), (400, "POST", path, b'{"schema":"\xff"}'),
-                (422, "POST", path, {"schema": '"int"', "id": 2 ** 31}), (422, "POST", path, {"schema": {}}),
-                (42201, "POST", path, {}), (42201, "POST", path, {"schema": "[" * 500_000}),
-                (42201, "POST", path, {"schema": '"int"', "schemaType": "XML"}),
-                (42201, "POST", path, {"schema": '"X"', "references": missing}),
-                (42201, "POST", path, {"schema": "message A {" * 50_000, "schemaType": "PROTOBUF"}),
-                (42201, "POST", path, {"schema": '{"$ref":"http://127.0.0.1:1/x"}', "schemaType": "JSON"}),
-                (42209, "POST", path, {"schema": " " * 1_000_001}), (42209, "POST", path, {"schema": " " * 20_000_000}),
-                (42209, "POST", path, {"schema": '"int"', "metadata": {"properties": {"a": "x" * 2_000_000}}}),
-                (42208, "POST", "/subjects/a%00b/versions", {"schema": '"int"'}),
-                (42202, "GET", "/subjects/bad/versions/99999999999", None), (40403, "GET", "/schemas/ids/-2147483648", None),
-                (40403, "GET", "/schemas/guids/x", None), (42203, "PUT", "/config", {"compatibility": "x"}),
-                (42204, "PUT", "/mode", {"mode": "x"}), (404, "GET", "/associations/resources/-/t", None),
-                (405, "PATCH", "/subjects", None)]:
+            (400, "POST", path, b"{"),
+            (400, "POST", path, b"[" * 100_000),
+            (400, "POST", path, b'{"schema":"\xff"}'),
+            (422, "POST", path, {"schema": '"int"', "id": 2**31}),
+            (422, "POST", path, {"schema": {}}),
+            (42201, "POST", path, {}),
+            (42201, "POST", path, {"schema": "[" * 500_000}),
+            (42201, "POST", path, {"schema": '"int"', "schemaType": "XML"}),
+            (42201, "POST", path, {"schema": '"X"', "references": missing}),
+            (42201, "POST", path, {"schema": "message A {" * 50_000, "schemaType": "PROTOBUF"}),
+            (42201, "POST", path, {"schema": '{"$ref":"http://127.0.0.1:1/x"}', "schemaType": "JSON"}),
+            (42209, "POST", path, {"schema": " " * 1_000_001}),
+            (42209, "POST", path, {"schema": " " * 20_000_000}),
+            (42209, "POST", path, {"schema": '"int"', "metadata": {"properties": {"a": "x" * 2_000_000}}}),
+            (42208, "POST", "/subjects/a%00b/versions", {"schema": '"int"'}),
+            (42202, "GET", "/subjects/bad/versions/99999999999", None),
+            (40403, "GET", "/schemas/ids/-2147483648", None),
+            (40403, "GET", "/schemas/guids/x", None),
+            (42203, "PUT", "/config", {"compatibility": "x"}),
+            (42204, "PUT", "/mode", {"mode": "x"}),
+            (404, "GET", "/associations/resources/-/t", None),
+            (405, "PATCH", "/subjects", None),
+        ]:
             with self.subTest(target=target, body=str(body)[:60]):
                 self.assertEqual(self.rest.error(method, target, body), code)
 
@@ -128,7 +161,7 @@ class BadInput(RegistryInBroker):
         self.rest.ok("POST", "/subjects/:.cycle:a/versions", schema(1))
         self.rest.ok("POST", "/subjects/:.cycle:a/versions", {**schema(2, "a"), "version": 1})
         self.assertEqual(self.rest.error("POST", "/subjects/:.cycle:b/versions", schema(3, "a")), 42201)
-        self.rest.ok("POST", "/subjects/:.cycle:c/versions", {**schema(2 ** 31 - 1), "version": 2 ** 31 - 1})
+        self.rest.ok("POST", "/subjects/:.cycle:c/versions", {**schema(2**31 - 1), "version": 2**31 - 1})
         self.rest.ok("DELETE", "/mode/:.cycle:")
         self.assertEqual(self.rest.error("POST", "/subjects/:.cycle:c/versions", {"schema": '"int"'}), 42205)
         self.assertEqual(self.rest.register(":.cycle:d", '"int"'), 3, "an import does not use up the IDs")
@@ -142,8 +175,11 @@ class BadInput(RegistryInBroker):
 
     def test_the_list_of_schemas_does_not_expand_references(self):
         self.rest.register(":.list:inner", record_schema("Inner", "a"))
-        self.rest.register(":.list:outer", record_schema("Outer", {"name": "i", "type": "Inner"}),
-                           references=[{"name": "Inner", "subject": "inner", "version": 1}])
+        self.rest.register(
+            ":.list:outer",
+            record_schema("Outer", {"name": "i", "type": "Inner"}),
+            references=[{"name": "Inner", "subject": "inner", "version": 1}],
+        )
         path = "/contexts/.list/schemas"
         self.assertEqual(self.rest.ok("GET", path + "?format=resolved"), self.rest.ok("GET", path))
 
@@ -156,9 +192,26 @@ class BadInput(RegistryInBroker):
 
     def test_random_requests_cause_no_server_error(self):
         generator = random.Random(int(os.environ.get("MARTLET_FUZZ_SEED", 1)))
-        names = ["schema", "schemaType", "references", "metadata", "ruleSet", "id", "version", "mode", "alias", "name",
-                 "subject", "properties", "tags", "domainRules", "compatibility", "defaultMetadata", "normalize"]
-        atoms = [None, True, 0, 1, -1, 2 ** 63, 1e300, "", "a", ":.", '"int"', '"long"', "{}", "JSON", "IMPORT", "FULL"]
+        names = [
+            "schema",
+            "schemaType",
+            "references",
+            "metadata",
+            "ruleSet",
+            "id",
+            "version",
+            "mode",
+            "alias",
+            "name",
+            "subject",
+            "properties",
+            "tags",
+            "domainRules",
+            "compatibility",
+            "defaultMetadata",
+            "normalize",
+        ]
+        atoms = [None, True, 0, 1, -1, 2**63, 1e300, "", "a", ":.", '"int"', '"long"', "{}", "JSON", "IMPORT", "FULL"]
 
         def value(depth):
             kind = generator.randrange(4) if depth else 0
@@ -166,13 +219,26 @@ class BadInput(RegistryInBroker):
                 return generator.choice(atoms)
             return [value(depth - 1)] if kind == 2 else {name: value(depth - 1) for name in generator.sample(names, 4)}
 
-        paths = ["/subjects/S", "/subjects/S/versions", "/subjects/S/versions/N", "/subjects/S/versions/N/referencedby",
-                 "/compatibility/subjects/S/versions/N", "/config/S", "/mode/S", "/schemas", "/schemas/ids/N/versions"]
+        paths = [
+            "/subjects/S",
+            "/subjects/S/versions",
+            "/subjects/S/versions/N",
+            "/subjects/S/versions/N/referencedby",
+            "/compatibility/subjects/S/versions/N",
+            "/config/S",
+            "/mode/S",
+            "/schemas",
+            "/schemas/ids/N/versions",
+        ]
         for _ in range(int(os.environ.get("MARTLET_FUZZ_REQUESTS", 500))):
             number = generator.choice(["1", "2", "latest", "-1", "0", "-9223372036854775808", "9223372036854775807"])
             path = generator.choice(paths).replace("S", generator.choice(["a", "b", "%E2%80%8F"])).replace("N", number)
-            query = "&".join(f"{name}={generator.choice(['true', number])}" for name in generator.sample(
-                ["deleted", "permanent", "offset", "limit", "format", "force", "verbose", "subjectPrefix"], 3))
+            query = "&".join(
+                f"{name}={generator.choice(['true', number])}"
+                for name in generator.sample(
+                    ["deleted", "permanent", "offset", "limit", "format", "force", "verbose", "subjectPrefix"], 3
+                )
+            )
             body = {"schema": '"int"', **{name: value(3) for name in generator.sample(names, generator.randrange(3))}}
             method = generator.choice(["GET", "POST", "POST", "PUT", "DELETE"])
             status, result = self.rest.call(method, f"/contexts/.fuzz{path}?{query}", body)
@@ -194,7 +260,9 @@ class SchemasTool(RegistryInBroker):
         self.assertRegex(self.schemas("list").stdout, r"(?m)^users-value +1 +\d+ +AVRO$")
         self.assertEqual(json.loads(self.schemas("get", "--subject", "users-value").stdout), json.loads(user))
         for word in "check", "register":
-            done = self.schemas(word, "--subject", "address", schema=record_schema("Address", "city", "zip"), check=False)
+            done = self.schemas(
+                word, "--subject", "address", schema=record_schema("Address", "city", "zip"), check=False
+            )
             self.assertEqual(done.returncode, 1)
             self.assertRegex(done.stdout + done.stderr, r'(?s)not compatible.*zip.*Example.*\{"city":.*Fix: ')
 
@@ -203,7 +271,9 @@ class SchemasTool(RegistryInBroker):
         for subject in "paymnets-value", "payments":
             done = self.schemas("check", "--subject", subject, schema='"int"', check=False)
             self.assertEqual((done.returncode, done.stdout), (1, ""))
-            self.assertRegex(done.stderr, f"{subject} does not exist.\nDid you mean payments-value.\n.*--allow-new-subject")
+            self.assertRegex(
+                done.stderr, f"{subject} does not exist.\nDid you mean payments-value.\n.*--allow-new-subject"
+            )
         new = ["check", "--subject", "refunds-value", "--allow-new-subject"]
         self.assertIs(json.loads(self.schemas(*new, "--json", schema='"int"').stdout)["subjectExists"], False)
         self.assertEqual(self.schemas(*new, schema='"undefined"', check=False).returncode, 1)
@@ -216,7 +286,12 @@ class SchemasTool(RegistryInBroker):
         self.assertEqual(run("schemas", "get", "--topic", "variable", variables=variables).stdout, '"long"\n')
         consumer = ["avro-console-consumer", *topic, "--from-beginning", "--max-messages", "1"]
         self.assertEqual(run(*consumer, variables=variables).stdout, "7\n")
-        run(*consumer, "--property", f"schema.registry.url={self.rest.url}", variables={"SCHEMA_REGISTRY_URL": "http://["})
+        run(
+            *consumer,
+            "--property",
+            f"schema.registry.url={self.rest.url}",
+            variables={"SCHEMA_REGISTRY_URL": "http://["},
+        )
 
     def test_a_changed_decimal_scale_is_reported(self):
         def price(scale):
@@ -226,7 +301,10 @@ class SchemasTool(RegistryInBroker):
         self.rest.register("price", price(2))
         findings = json.loads(self.schemas("check", "--subject", "price", "--json", schema=price(3)).stdout)["findings"]
         self.assertEqual([(f["severity"], f["kind"]) for f in findings], [("warning", "DECIMAL_SCALE_CHANGED")])
-        self.assertIn("DECIMAL_SCALE_CHANGED", self.rest.ok("POST", "/subjects/price/versions", {"schema": price(3)})["warnings"][0])
+        self.assertIn(
+            "DECIMAL_SCALE_CHANGED",
+            self.rest.ok("POST", "/subjects/price/versions", {"schema": price(3)})["warnings"][0],
+        )
 
     def test_check_topic_reads_the_records_that_are_in_the_topic(self):
         def colors(*symbols):

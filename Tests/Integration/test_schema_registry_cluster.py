@@ -11,8 +11,9 @@ import ssl
 import subprocess
 import unittest
 
-from cluster import BINARY, Cluster, run
 from confluent_kafka import Consumer, Producer, TopicPartition
+
+from cluster import BINARY, Cluster, run
 from logins import NODE, PASSWORDS, LoginCluster, scram
 from pages import BASE, Page, on_our_ports, play
 from schema_registry import FAST_GROUPS, LIMIT, Registry, Rest, record_schema, registry_port, wait_until
@@ -34,7 +35,9 @@ class Failover(unittest.TestCase):
     def test_no_id_is_assigned_twice_when_the_writer_is_paused_and_killed(self):
         with Cluster(1, **FAST_GROUPS) as cluster, contextlib.ExitStack() as stack:
             cluster.start()
-            instances = [stack.enter_context(Registry(cluster, n, kafkagroup_session_timeout_ms=3000)) for n in (1, 2, 3)]
+            instances = [
+                stack.enter_context(Registry(cluster, n, kafkagroup_session_timeout_ms=3000)) for n in (1, 2, 3)
+            ]
             pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(12))
             futures = {}
 
@@ -61,8 +64,10 @@ class Failover(unittest.TestCase):
 
     def test_registrations_through_all_brokers_get_distinct_ids_while_the_topics_leader_is_killed(self):
         instances = {n: Rest(registry_port(n)) for n in (1, 2, 3)}
-        with Cluster(3, schema_registry_kafkagroup_session_timeout_ms=3000, **FAST_GROUPS) as cluster, \
-                concurrent.futures.ThreadPoolExecutor(9) as pool:
+        with (
+            Cluster(3, schema_registry_kafkagroup_session_timeout_ms=3000, **FAST_GROUPS) as cluster,
+            concurrent.futures.ThreadPoolExecutor(9) as pool,
+        ):
             for n, instance in instances.items():
                 cluster.nodes[n].write_config(**{"schema.registry.listeners": instance.url})
             cluster.start()
@@ -72,7 +77,8 @@ class Failover(unittest.TestCase):
                 for attempt in range(9):
                     with contextlib.suppress(OSError, http.client.HTTPException):
                         status, body = instances[1 + (number + attempt) % 3].call(
-                            "POST", f"/subjects/s{number}/versions", {"schema": record_schema(f"S{number}")})
+                            "POST", f"/subjects/s{number}/versions", {"schema": record_schema(f"S{number}")}
+                        )
                         if status < 500:
                             return body["id"]
                 self.fail(f"Schema {number} was not registered.")
@@ -114,17 +120,26 @@ class Failover(unittest.TestCase):
 class ExistingTopic(unittest.TestCase):
     def test_a_topic_is_adopted_with_its_ids_and_corrupt_records_are_skipped(self):
         def schema(subject, version, number, text, magic=1, **more):
-            return ({"keytype": "SCHEMA", "subject": subject, "version": version, "magic": magic},
-                    {"subject": subject, "version": version, "id": number, "schema": text, "deleted": False, **more})
+            return (
+                {"keytype": "SCHEMA", "subject": subject, "version": version, "magic": magic},
+                {"subject": subject, "version": version, "id": number, "schema": text, "deleted": False, **more},
+            )
 
         proto = 'syntax="proto3"; message A { string a=1; }'
         records = [
-            ({"keytype": "NOOP", "magic": 0}, None), schema("a", 1, 7, '"int"', magic=0, future="member"),
-            (b"not json", b"{}"), (schema("b", 1, 0, "")[0], b"\xff"), ({"keytype": "ASSOC"}, {}),
-            schema("conflict", 1, 7, '"long"'), schema("p", 1, 8, proto, schemaType="PROTOBUF"),
-            schema("soft", 1, 9, '"bytes"'), ({"keytype": "DELETE_SUBJECT", "subject": "soft", "magic": 0}, {"version": 1}),
-            schema("hard", 1, 20, '"null"'), (schema("hard", 1, 20, "")[0], None),
-            ({"keytype": "CONFIG", "subject": None, "magic": 0}, {"compatibilityLevel": "FULL"})]
+            ({"keytype": "NOOP", "magic": 0}, None),
+            schema("a", 1, 7, '"int"', magic=0, future="member"),
+            (b"not json", b"{}"),
+            (schema("b", 1, 0, "")[0], b"\xff"),
+            ({"keytype": "ASSOC"}, {}),
+            schema("conflict", 1, 7, '"long"'),
+            schema("p", 1, 8, proto, schemaType="PROTOBUF"),
+            schema("soft", 1, 9, '"bytes"'),
+            ({"keytype": "DELETE_SUBJECT", "subject": "soft", "magic": 0}, {"version": 1}),
+            schema("hard", 1, 20, '"null"'),
+            (schema("hard", 1, 20, "")[0], None),
+            ({"keytype": "CONFIG", "subject": None, "magic": 0}, {"compatibilityLevel": "FULL"}),
+        ]
         with Cluster(1, **FAST_GROUPS) as cluster:
             cluster.start().create_topic("_schemas", cleanup_policy="compact")
             producer = Producer({"bootstrap.servers": cluster.bootstrap})
@@ -134,29 +149,46 @@ class ExistingTopic(unittest.TestCase):
             self.assertEqual(producer.flush(LIMIT), 0)
             with Registry(cluster) as registry:
                 self.assertEqual(registry.ok("GET", "/subjects"), ["a", "p"])
-                self.assertEqual([registry.ok("GET", f"/schemas/ids/{n}")["schema"] for n in (7, 9)], ['"int"', '"bytes"'])
+                self.assertEqual(
+                    [registry.ok("GET", f"/schemas/ids/{n}")["schema"] for n in (7, 9)], ['"int"', '"bytes"']
+                )
                 self.assertEqual(registry.ok("GET", "/config"), {"compatibilityLevel": "FULL"})
                 self.assertEqual(registry.register("p", proto.replace(";", " ;\n"), schemaType="PROTOBUF"), 8)
                 self.assertEqual(registry.register("new", '"string"'), 21)
                 registry.ok("PUT", "/config", {"compatibility": "NONE"})
                 registry.ok("DELETE", "/subjects/new")
                 self.assertIn(b"skipped_records_total 3\n", registry.call("GET", "/metrics")[1])
-            written = [record for record in read_topic(cluster)[len(records):] if b'"NOOP"' not in record[0]]
-            self.assertEqual(written, [
-                (b'{"keytype":"SCHEMA","subject":"new","version":1,"magic":1}',
-                 b'{"subject":"new","version":1,"id":21,"schema":"\\"string\\"","deleted":false}'),
-                (b'{"keytype":"CONFIG","subject":null,"magic":0}', b'{"compatibilityLevel":"NONE"}'),
-                (b'{"keytype":"DELETE_SUBJECT","subject":"new","magic":0}', b'{"subject":"new","version":1}')])
+            written = [record for record in read_topic(cluster)[len(records) :] if b'"NOOP"' not in record[0]]
+            self.assertEqual(
+                written,
+                [
+                    (
+                        b'{"keytype":"SCHEMA","subject":"new","version":1,"magic":1}',
+                        b'{"subject":"new","version":1,"id":21,"schema":"\\"string\\"","deleted":false}',
+                    ),
+                    (b'{"keytype":"CONFIG","subject":null,"magic":0}', b'{"compatibilityLevel":"NONE"}'),
+                    (b'{"keytype":"DELETE_SUBJECT","subject":"new","magic":0}', b'{"subject":"new","version":1}'),
+                ],
+            )
 
     def test_registration_continues_after_forged_claims_and_a_corrupt_record_with_the_highest_id(self):
         def claim(token):
             return '{"keytype":"NOOP","magic":0}', json.dumps({"token": token, "nonce": 1})
 
-        corrupt = '{"keytype":"SCHEMA","subject":"x","version":1,"magic":1}', json.dumps({"id": 2 ** 31 - 1})
+        corrupt = '{"keytype":"SCHEMA","subject":"x","version":1,"magic":1}', json.dumps({"id": 2**31 - 1})
         # The highest token; an epoch below the broker's; the last epoch of a producer ID, which the broker then drops as
         # a duplicate; and tokens of producer IDs that have been fenced.
-        forged = [claim(2 ** 40 - 1), claim(30_000), claim(5), claim(32_766), claim(32_766), claim(0),
-                  claim(2 ** 40 - 2), claim(2 ** 40 - 2), corrupt]
+        forged = [
+            claim(2**40 - 1),
+            claim(30_000),
+            claim(5),
+            claim(32_766),
+            claim(32_766),
+            claim(0),
+            claim(2**40 - 2),
+            claim(2**40 - 2),
+            corrupt,
+        ]
         with Cluster(1, **FAST_GROUPS) as cluster, Registry(cluster.start()) as registry:
             producer = Producer({"bootstrap.servers": cluster.bootstrap})
             self.assertEqual(registry.register("s", record_schema("First")), 1)
@@ -169,9 +201,12 @@ class ExistingTopic(unittest.TestCase):
     def test_forged_ids_neither_block_a_context_nor_cause_an_id_to_be_assigned_twice(self):
         highest = '{"keytype":"NOOP","subject":":.:","magic":0}'
         schema = '{"keytype":"SCHEMA","subject":"x","version":1,"magic":1}'
-        forged = [(highest, json.dumps({"maxId": number})) for number in (2 ** 31 - 1, 2 ** 31 - 2, 1, -1)] + [
-            (highest, None), ('{"keytype":"NOOP","magic":0}', json.dumps({"maxId": 2 ** 31 - 1})),
-            (schema, json.dumps({"id": 2 ** 31 - 1, "schema": '"null"'})), (schema, None)]
+        forged = [(highest, json.dumps({"maxId": number})) for number in (2**31 - 1, 2**31 - 2, 1, -1)] + [
+            (highest, None),
+            ('{"keytype":"NOOP","magic":0}', json.dumps({"maxId": 2**31 - 1})),
+            (schema, json.dumps({"id": 2**31 - 1, "schema": '"null"'})),
+            (schema, None),
+        ]
         with Cluster(1, **FAST_GROUPS) as cluster, Registry(cluster.start()) as registry:
             producer = Producer({"bootstrap.servers": cluster.bootstrap})
             self.assertEqual(registry.register("s", record_schema("First")), 1)
@@ -185,8 +220,11 @@ class ExistingTopic(unittest.TestCase):
     def test_a_topic_that_retention_would_delete_and_unsupported_settings_stop_the_start(self):
         with Cluster(1) as cluster:
             cluster.start().create_topic("_schemas")
-            for settings, message in [({}, "Set cleanup.policy=compact"), ({"authentication.roles": "admin"}, "not supported"),
-                                      ({"authentication.method": "BASIC"}, "no listener with SASL")]:
+            for settings, message in [
+                ({}, "Set cleanup.policy=compact"),
+                ({"authentication.roles": "admin"}, "not supported"),
+                ({"authentication.method": "BASIC"}, "no listener with SASL"),
+            ]:
                 done = run("schema-registry-start", Registry(cluster, **settings).file, check=False)
                 self.assertEqual(done.returncode, 1)
                 self.assertIn(message, done.stderr)
@@ -194,8 +232,10 @@ class ExistingTopic(unittest.TestCase):
 
 class Lists(unittest.TestCase):
     def test_the_list_of_schemas_is_limited_and_the_tool_reads_all_pages(self):
-        with Cluster(1, **FAST_GROUPS) as cluster, \
-                Registry(cluster.start(), schema_search_default_limit=2, schema_search_max_limit=3) as registry:
+        with (
+            Cluster(1, **FAST_GROUPS) as cluster,
+            Registry(cluster.start(), schema_search_default_limit=2, schema_search_max_limit=3) as registry,
+        ):
             for subject in "abcde":
                 registry.register(subject, '"int"')
             for query, expected in ("", "ab"), ("?limit=-1", "ab"), ("?limit=9", "abc"), ("?limit=3&offset=3", "de"):
@@ -206,12 +246,17 @@ class Lists(unittest.TestCase):
 
 class Security(unittest.TestCase):
     def test_cluster_users_and_topic_acls_apply_over_tls_and_through_forwarding(self):
-        settings = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-                    "super.users": "User:node", **FAST_GROUPS}
+        settings = {
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users": "User:node",
+            **FAST_GROUPS,
+        }
         with LoginCluster(1, encrypted=True, **settings) as cluster:
             stores = cluster.certificates.node("node-1")
-            cluster.nodes[1].write_config(**{"schema.registry.listeners": f"https://localhost:{registry_port(1)}"},
-                                          **{"schema.registry." + name: value for name, value in stores.items()})
+            cluster.nodes[1].write_config(
+                **{"schema.registry.listeners": f"https://localhost:{registry_port(1)}"},
+                **{"schema.registry." + name: value for name, value in stores.items()},
+            )
             cluster.start()
             tls = ssl.create_default_context(cafile=cluster.certificates.authority)
             admin = Rest(registry_port(1), ":".join(NODE), tls)
@@ -219,11 +264,33 @@ class Security(unittest.TestCase):
             described = cluster.tool("configs", "--describe", "--broker", "1", "--all", user=NODE[0], password=NODE[1])
             self.assertNotRegex(described.stdout, r"schema\.registry\.ssl\S*=[^n]", "the settings may hold secrets")
             secret = admin.register("secret-value", '"long"')
-            cluster.tool("acls", "--add", "--allow-principal", "User:ann", "--operation", "Write", "--topic", "orders",
-                         user=NODE[0], password=NODE[1])
-            store = {"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-256", "sasl.jaas.config": scram(*NODE), **stores}
-            with Registry(cluster, 2, tls=tls, authentication_method="BASIC", leader_eligibility="false", **stores,
-                          **{"kafkastore." + name: value for name, value in store.items()}):
+            cluster.tool(
+                "acls",
+                "--add",
+                "--allow-principal",
+                "User:ann",
+                "--operation",
+                "Write",
+                "--topic",
+                "orders",
+                user=NODE[0],
+                password=NODE[1],
+            )
+            store = {
+                "security.protocol": "SASL_SSL",
+                "sasl.mechanism": "SCRAM-SHA-256",
+                "sasl.jaas.config": scram(*NODE),
+                **stores,
+            }
+            with Registry(
+                cluster,
+                2,
+                tls=tls,
+                authentication_method="BASIC",
+                leader_eligibility="false",
+                **stores,
+                **{"kafkastore." + name: value for name, value in store.items()},
+            ):
                 for port in registry_port(2), registry_port(1):
                     ann, bob = (Rest(port, f"{user}:{PASSWORDS[user]}", tls) for user in ("ann", "bob"))
                     for client in Rest(port, tls=tls), Rest(port, "ann:wrong", tls):
@@ -233,10 +300,13 @@ class Security(unittest.TestCase):
                     ann.ok("GET", f"/schemas/ids/{own}")
                     reference = [{"name": "x", "subject": "secret-value", "version": 1}]
                     for request in [
-                            ("GET", f"/schemas/ids/{secret}"), ("POST", "/subjects/secret-value/versions", {"schema": '"int"'}),
-                            ("POST", "/subjects/orders-key/versions", {"schema": '"int"', "references": reference}),
-                            ("DELETE", "/subjects/orders-value"), ("PUT", "/config/orders-value", {"compatibility": "NONE"}),
-                            ("PUT", "/mode", {"mode": "READONLY"})]:
+                        ("GET", f"/schemas/ids/{secret}"),
+                        ("POST", "/subjects/secret-value/versions", {"schema": '"int"'}),
+                        ("POST", "/subjects/orders-key/versions", {"schema": '"int"', "references": reference}),
+                        ("DELETE", "/subjects/orders-value"),
+                        ("PUT", "/config/orders-value", {"compatibility": "NONE"}),
+                        ("PUT", "/mode", {"mode": "READONLY"}),
+                    ]:
                         self.assertEqual(ann.error(*request, X_Forward="true"), 40301, request)
 
 
@@ -262,14 +332,24 @@ class Starting(Page):
     def test_container_start_runs_a_registry_from_confluents_variables(self):
         with Cluster(1, **FAST_GROUPS) as cluster:
             rest = Rest(registry_port(1))
-            variables = {"HOST_NAME": "localhost", "LISTENERS": rest.url, "SCHEMA_COMPATIBILITY_LEVEL": "full",
-                         "KAFKASTORE_BOOTSTRAP_SERVERS": f"PLAINTEXT://{cluster.start().bootstrap}", "OPTS": "-Xmx1g"}
+            variables = {
+                "HOST_NAME": "localhost",
+                "LISTENERS": rest.url,
+                "SCHEMA_COMPATIBILITY_LEVEL": "full",
+                "KAFKASTORE_BOOTSTRAP_SERVERS": f"PLAINTEXT://{cluster.start().bootstrap}",
+                "OPTS": "-Xmx1g",
+            }
             with subprocess.Popen(
-                    [BINARY, "container-start", "--config-dir", self.directory], stderr=subprocess.PIPE, text=True,
-                    env={"SCHEMA_REGISTRY_" + name: value for name, value in variables.items()}) as process:
+                [BINARY, "container-start", "--config-dir", self.directory],
+                stderr=subprocess.PIPE,
+                text=True,
+                env={"SCHEMA_REGISTRY_" + name: value for name, value in variables.items()},
+            ) as process:
                 try:
                     wait_until(rest.is_up, "the registry")
-                    self.assertEqual((rest.register("s", '"int"'), rest.ok("GET", "/config")), (1, {"compatibilityLevel": "FULL"}))
+                    self.assertEqual(
+                        (rest.register("s", '"int"'), rest.ok("GET", "/config")), (1, {"compatibilityLevel": "FULL"})
+                    )
                 finally:
                     process.terminate()
                 self.assertNotIn("configurationWarning", process.stderr.read())

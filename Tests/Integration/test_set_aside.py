@@ -19,8 +19,10 @@ from test_corruption import flip
 
 MIB = 1 << 20
 STORE = "__cluster_metadata-1.set-aside-stray"
-NO_CHECKPOINTS = {"replica_high_watermark_checkpoint_interval_ms": 3_600_000,
-                  "log_flush_offset_checkpoint_interval_ms": 3_600_000}
+NO_CHECKPOINTS = {
+    "replica_high_watermark_checkpoint_interval_ms": 3_600_000,
+    "log_flush_offset_checkpoint_interval_ms": 3_600_000,
+}
 
 
 def value(number, size=0):
@@ -29,8 +31,15 @@ def value(number, size=0):
 
 def write(bootstrap, topic, numbers, size=0):
     """Writes each record as a batch of its own, with acks=all."""
-    producer = Producer({"bootstrap.servers": bootstrap, "linger.ms": 0, "batch.num.messages": 1,
-                         "enable.idempotence": True, "log_level": 0})
+    producer = Producer(
+        {
+            "bootstrap.servers": bootstrap,
+            "linger.ms": 0,
+            "batch.num.messages": 1,
+            "enable.idempotence": True,
+            "log_level": 0,
+        }
+    )
     failed = []
     for number in numbers:
         producer.produce(topic, value(number, size), partition=0, on_delivery=lambda error, _: failed.append(error))
@@ -110,15 +119,27 @@ class SetAsideCase(unittest.TestCase):
         return run(name, "--bootstrap-server", self.bootstrap, *arguments, check=check)
 
     def create(self, topic, assignment):
-        self.admin("topics", "--create", "--topic", topic, "--replica-assignment", assignment,
-                   "--config", "min.insync.replicas=1", "--config", f"segment.bytes={MIB}")
+        self.admin(
+            "topics",
+            "--create",
+            "--topic",
+            topic,
+            "--replica-assignment",
+            assignment,
+            "--config",
+            "min.insync.replicas=1",
+            "--config",
+            f"segment.bytes={MIB}",
+        )
 
     def describe(self, topic):
         return self.admin("topics", "--describe", "--topic", topic, check=False).stdout
 
     def wait_for_isr(self, topic, count):
-        wait(f"{count} in-sync replicas",
-             lambda: self.describe(topic).partition("Isr: ")[2].split("\t")[0].count(",") == count - 1)
+        wait(
+            f"{count} in-sync replicas",
+            lambda: self.describe(topic).partition("Isr: ")[2].split("\t")[0].count(",") == count - 1,
+        )
 
 
 class Truncation(SetAsideCase):
@@ -135,13 +156,16 @@ class Truncation(SetAsideCase):
         def is_elected():
             self.admin("leader-election", "--election-type", "unclean", "--all-topic-partitions", check=False)
             return "Leader: 3" in self.describe("orders")
+
         wait("the unclean election", is_elected)
         write(self.bootstrap, "orders", [100])
         restart(old)
         self.wait_for_isr("orders", 2)
         [entry] = entries(old, "orders")
-        self.assertEqual((entry["reason"], entry["impact"], entry["startOffset"], entry["endOffset"]),
-                         ("truncation", "committed", 5, 35))
+        self.assertEqual(
+            (entry["reason"], entry["impact"], entry["startOffset"], entry["endOffset"]),
+            ("truncation", "committed", 5, 35),
+        )
         self.assertEqual(exported(old, entry), list(range(5, 35)))
         self.assertEqual(exported(old, entry, "--from-offset", "33"), [33, 34])
         self.assertIn("baseOffset: 5", run("dump-log", "--files", f"{entry['path']}/{5:020}.log").stdout)
@@ -219,8 +243,11 @@ class Recovery(SetAsideCase):
         [node] = self.begin(1, **NO_CHECKPOINTS)
         # The byte positions are in the base offset, length, leader epoch, magic, CRC, attributes, last offset delta,
         # timestamp, producer ID and record count.
-        cases = {f"byte-{byte}-batch-{index}": (byte, index)
-                 for byte in (0, 6, 8, 11, 13, 16, 18, 22, 26, 30, 45, 60) for index in (10, 29)}
+        cases = {
+            f"byte-{byte}-batch-{index}": (byte, index)
+            for byte in (0, 6, 8, 11, 13, 16, 18, 22, 26, 30, 45, 60)
+            for index in (10, 29)
+        }
         for topic in cases:
             self.create(topic, "1")
             write(self.bootstrap, topic, range(30), 50_000)
@@ -291,8 +318,12 @@ class Command(SetAsideCase):
         return wait("the entry", lambda: entries(node, "orders"))[0]
 
     def test_export_omits_aborted_and_open_transactions(self):
-        [node] = self.begin(1, transaction_state_log_replication_factor=1, transaction_state_log_min_isr=1,
-                            transaction_state_log_num_partitions=1)
+        [node] = self.begin(
+            1,
+            transaction_state_log_replication_factor=1,
+            transaction_state_log_min_isr=1,
+            transaction_state_log_num_partitions=1,
+        )
         self.create("orders", "1")
         producer = Producer({"bootstrap.servers": self.bootstrap, "transactional.id": "id", "log_level": 0})
         producer.init_transactions(60)
@@ -316,12 +347,23 @@ class Command(SetAsideCase):
         other.start(90).create_topic("orders")
 
         def restore(*flags, topic="orders", bootstrap=self.bootstrap, entry_id=entry["id"]):
-            return tool(node, "restore", "--id", entry_id, "--topic", topic, "--bootstrap-server", bootstrap, *flags,
-                        check=False)
+            return tool(
+                node,
+                "restore",
+                "--id",
+                entry_id,
+                "--topic",
+                topic,
+                "--bootstrap-server",
+                bootstrap,
+                *flags,
+                check=False,
+            )
 
         def assert_refused(message, result):
             self.assertEqual(result.returncode, 1)
             self.assertIn(message, result.stdout + result.stderr)
+
         assert_refused("belongs to cluster", restore(bootstrap=other.bootstrap))
         assert_refused("does not exist", restore(topic="missing"))
         assert_refused("no set-aside entry", restore(entry_id="../orders-0"))
@@ -371,8 +413,9 @@ class Runbook(Page):
     def test_the_commands_for_set_aside_records_in_the_runbook_work(self):
         self.addCleanup(test_operations.Operations.end_what_pages_started, self)
         test_operations.Operations.nodes(self)
-        blocks = [block for block in play("docs/operations/disaster-recovery.md")
-                  if block.heading == "Records were set aside"]
+        blocks = [
+            block for block in play("docs/operations/disaster-recovery.md") if block.heading == "Records were set aside"
+        ]
         for block in blocks:
             output = self.shell(f"exec 2>&1\n{self.path}{self.ours(block.script)}", timeout=test_operations.LIMIT)
             for line in block.output:

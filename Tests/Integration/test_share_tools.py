@@ -31,8 +31,11 @@ class ShareTools(unittest.TestCase):
 
     def started(self, *arguments):
         process = subprocess.Popen(
-            [BINARY, *arguments, "--bootstrap-server", self.cluster.bootstrap], text=True,
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            [BINARY, *arguments, "--bootstrap-server", self.cluster.bootstrap],
+            text=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+        )
         self.addCleanup(process.stderr.close)
         self.addCleanup(process.stdout.close)
         self.addCleanup(process.wait)
@@ -46,16 +49,35 @@ class ShareTools(unittest.TestCase):
         """
         name = self.id().split(".")[-1]
         self.cluster.create_topic(name, partitions, 3)
-        self.tool("configs", "--alter", "--entity-type", "groups", "--entity-name", name,
-                  "--add-config", "share.auto.offset.reset=earliest")
+        self.tool(
+            "configs",
+            "--alter",
+            "--entity-type",
+            "groups",
+            "--entity-name",
+            name,
+            "--add-config",
+            "share.auto.offset.reset=earliest",
+        )
         if records:
             self.tool("verifiable-producer", "--topic", name, "--max-messages", str(records))
         return name
 
     def read(self, topic, count, *arguments, **more):
         """Runs the console share consumer, and returns the completed process."""
-        return self.tool("console-share-consumer", "--topic", topic, "--group", topic, "--max-messages", str(count),
-                         "--timeout-ms", "20000", *arguments, **more)
+        return self.tool(
+            "console-share-consumer",
+            "--topic",
+            topic,
+            "--group",
+            topic,
+            "--max-messages",
+            str(count),
+            "--timeout-ms",
+            "20000",
+            *arguments,
+            **more,
+        )
 
     def start_offsets(self, group):
         """Maps (topic, partition) to the group's start offset and lag."""
@@ -81,15 +103,28 @@ class ShareTools(unittest.TestCase):
     def test_verifiable_share_consumers_split_the_records_of_one_partition(self):
         topic = self.topic()
         members = [
-            self.started("verifiable-share-consumer", "--topic", topic, "--group-id", topic,
-                         "--acknowledgement-mode", mode, "--verbose", "--command-config", self.properties(topic))
-            for mode in ("sync", "async")]
+            self.started(
+                "verifiable-share-consumer",
+                "--topic",
+                topic,
+                "--group-id",
+                topic,
+                "--acknowledgement-mode",
+                mode,
+                "--verbose",
+                "--command-config",
+                self.properties(topic),
+            )
+            for mode in ("sync", "async")
+        ]
         for member in members:
             self.assertEqual(json.loads(member.stdout.readline())["name"], "startup_complete")
         # Drain the output continuously, because a member blocks when its pipe is full.
         outputs = [[] for _ in members]
-        readers = [threading.Thread(target=lambda member=member, output=output: output.extend(member.stdout))
-                   for member, output in zip(members, outputs)]
+        readers = [
+            threading.Thread(target=lambda member=member, output=output: output.extend(member.stdout))
+            for member, output in zip(members, outputs)
+        ]
         for reader in readers:
             reader.start()
         self.wait_for_members(topic, 2)
@@ -106,8 +141,9 @@ class ShareTools(unittest.TestCase):
             mine = [event["value"] for event in reported if event["name"] == "record_data"]
             self.assertGreater(len(mine), 0)
             seen += mine
-            acknowledged += sum(event["count"] for event in reported
-                                if event["name"] == "offsets_acknowledged" and event["success"])
+            acknowledged += sum(
+                event["count"] for event in reported if event["name"] == "offsets_acknowledged" and event["success"]
+            )
         # Each record was delivered to exactly one member.
         self.assertEqual(sorted(seen, key=int), [str(n) for n in range(400)])
         self.assertEqual(acknowledged, 400)
@@ -122,8 +158,12 @@ class ShareTools(unittest.TestCase):
     def wait_for_members(self, group, count):
         """Waits until `count` members are assigned the topic's only partition."""
         for _ in range(300):
-            rows = [line.split() for line in self.groups(
-                "--describe", "--group", group, "--members", "--verbose", check=False).stdout.splitlines()[1:]]
+            rows = [
+                line.split()
+                for line in self.groups(
+                    "--describe", "--group", group, "--members", "--verbose", check=False
+                ).stdout.splitlines()[1:]
+            ]
             if [row[-1] for row in rows[1:]] == [f"{group}:0"] * count:
                 self.assertEqual(rows[0][-3:], ["#PARTITIONS", "MEMBER-EPOCH", "ASSIGNMENT"])
                 return
@@ -136,8 +176,16 @@ class ShareTools(unittest.TestCase):
 
     def test_verifiable_share_consumer_loses_no_record_when_the_leader_is_killed(self):
         topic = self.topic()
-        member = self.started("verifiable-share-consumer", "--topic", topic, "--group-id", topic,
-                              "--acknowledgement-mode", "sync", "--verbose")
+        member = self.started(
+            "verifiable-share-consumer",
+            "--topic",
+            topic,
+            "--group-id",
+            topic,
+            "--acknowledgement-mode",
+            "sync",
+            "--verbose",
+        )
         self.wait_for_members(topic, 1)
         leader = self.cluster.nodes[self.cluster.leader(topic, 0)]
         writer = self.started("verifiable-producer", "--topic", topic, "--max-messages", "600", "--throughput", "200")
@@ -161,9 +209,21 @@ class ShareTools(unittest.TestCase):
 
     def test_verifiable_share_consumer_acknowledges_according_to_ack_pattern(self):
         topic = self.topic(40)
-        reported = events(self.tool(
-            "verifiable-share-consumer", "--topic", topic, "--group-id", topic, "--acknowledgement-mode", "sync",
-            "--ack-pattern", "accept,renew,reject,accept", "--max-messages", "50").stdout)
+        reported = events(
+            self.tool(
+                "verifiable-share-consumer",
+                "--topic",
+                topic,
+                "--group-id",
+                topic,
+                "--acknowledgement-mode",
+                "sync",
+                "--ack-pattern",
+                "accept,renew,reject,accept",
+                "--max-messages",
+                "50",
+            ).stdout
+        )
         counts = {}
         for event in reported:
             if event["name"] == "offsets_acknowledged":
@@ -176,15 +236,39 @@ class ShareTools(unittest.TestCase):
 
     def test_share_consumer_perf_test_reports_throughput(self):
         topic = self.topic(partitions=3)
-        self.tool("producer-perf-test", "--topic", topic, "--num-records", "30000", "--record-size", "100",
-                  "--throughput", "-1")
-        printed = self.tool("share-consumer-perf-test", "--topic", topic, "--group", topic, "--num-records", "30000",
-                         "--threads", "3", "--show-consumer-stats").stdout.splitlines()
-        self.assertEqual(printed[0], "start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, "
-                                  "data.consumed.in.nMsg, fetch.time.ms")
+        self.tool(
+            "producer-perf-test",
+            "--topic",
+            topic,
+            "--num-records",
+            "30000",
+            "--record-size",
+            "100",
+            "--throughput",
+            "-1",
+        )
+        printed = self.tool(
+            "share-consumer-perf-test",
+            "--topic",
+            topic,
+            "--group",
+            topic,
+            "--num-records",
+            "30000",
+            "--threads",
+            "3",
+            "--show-consumer-stats",
+        ).stdout.splitlines()
+        self.assertEqual(
+            printed[0],
+            "start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, data.consumed.in.nMsg, fetch.time.ms",
+        )
         self.assertEqual(len(printed), 5, printed)
-        self.assertRegex(printed[1], r"^Share consumer 1 having client id perf-share-consumer-client-1 "
-                                  r"consumption metrics- ")
+        self.assertRegex(
+            printed[1],
+            r"^Share consumer 1 having client id perf-share-consumer-client-1 "
+            r"consumption metrics- ",
+        )
         self.assertEqual(printed[-1].split(", ")[5], "30000")
 
     def test_interrupted_console_share_consumer_leaves_its_group(self):
@@ -209,8 +293,10 @@ class ShareTools(unittest.TestCase):
         def reset(*arguments, check=True):
             return self.groups("--reset-offsets", "--group", topic, *arguments, check=check)
 
-        table = (f"\n{'GROUP':{max(15, len(topic))}} {'TOPIC':{max(15, len(topic))}} PARTITION  NEW-OFFSET\n"
-                 f"{topic:15} {topic:15} 0          %d\n")
+        table = (
+            f"\n{'GROUP':{max(15, len(topic))}} {'TOPIC':{max(15, len(topic))}} PARTITION  NEW-OFFSET\n"
+            f"{topic:15} {topic:15} 0          %d\n"
+        )
         self.assertEqual(reset("--to-offset", "5", "--topic", topic, "--dry-run").stdout, table % 5)
         self.assertEqual(self.start_offsets(topic)[topic, 0][0], "20")
         self.assertEqual(reset("--to-offset", "5", "--topic", topic, "--execute").stdout, table % 5)
@@ -222,8 +308,9 @@ class ShareTools(unittest.TestCase):
             file.write(f"{topic},0,7\n")
         self.assertEqual(reset("--from-file", plan, "--execute").stdout, table % 7)
         self.assertEqual(reset("--to-current", "--all-topics", "--dry-run").stdout, table % 7)
-        self.assertEqual(reset("--to-datetime", "2000-01-01T00:00:00.000", "--topic", f"{topic}:0", "--execute").stdout,
-                         table % 0)
+        self.assertEqual(
+            reset("--to-datetime", "2000-01-01T00:00:00.000", "--topic", f"{topic}:0", "--execute").stdout, table % 0
+        )
         deleted = self.groups("--delete-offsets", "--group", topic, "--topic", topic).stdout
         self.assertEqual(deleted.split(), ["TOPIC", "STATUS", topic, "Successful"])
         self.assertEqual(self.start_offsets(topic), {})
@@ -236,14 +323,17 @@ class ShareTools(unittest.TestCase):
         process = self.started("console-share-consumer", "--topic", topic, "--group", topic)
         self.assertEqual(process.stdout.readline(), "0\n")
         for words, printed in (
-                (["--delete", "--group", topic], f"Share group '{topic}' is not EMPTY."),
-                (["--delete", "--group", "nowhere"], "Group 'nowhere' is not a share group."),
-                (["--reset-offsets", "--to-latest", "--all-topics", "--execute", "--group", topic],
-                 f"Share group '{topic}' is not empty."),
-                (["--describe", "--group", "nowhere"], "Share group 'nowhere' does not exist."),
-                (["--describe", "--group", topic, "--members", "--state"], "takes at most one of these options"),
-                (["--reset-offsets", "--to-latest", "--all-topics", "--group", topic], "[execute] or [dry-run]"),
-                (["--delete-offsets", "--group", topic, "--topic", topic], "Error: ")):
+            (["--delete", "--group", topic], f"Share group '{topic}' is not EMPTY."),
+            (["--delete", "--group", "nowhere"], "Group 'nowhere' is not a share group."),
+            (
+                ["--reset-offsets", "--to-latest", "--all-topics", "--execute", "--group", topic],
+                f"Share group '{topic}' is not empty.",
+            ),
+            (["--describe", "--group", "nowhere"], "Share group 'nowhere' does not exist."),
+            (["--describe", "--group", topic, "--members", "--state"], "takes at most one of these options"),
+            (["--reset-offsets", "--to-latest", "--all-topics", "--group", topic], "[execute] or [dry-run]"),
+            (["--delete-offsets", "--group", topic, "--topic", topic], "Error: "),
+        ):
             with self.subTest(words):
                 done = self.groups(*words, check=False)
                 self.assertEqual(done.returncode, 1)
@@ -253,10 +343,18 @@ class ShareTools(unittest.TestCase):
 class WithoutShareGroups(unittest.TestCase):
     def test_share_tools_report_an_unreachable_cluster_in_a_one_line_error(self):
         for tool, *words in (
-                ["share-groups", "--list", "--timeout", "500"],
-                ["console-share-consumer", "--topic", "t", "--command-property", "default.api.timeout.ms=500"],
-                ["share-consumer-perf-test", "--topic", "t", "--num-records", "1",
-                 "--command-property", "default.api.timeout.ms=500"]):
+            ["share-groups", "--list", "--timeout", "500"],
+            ["console-share-consumer", "--topic", "t", "--command-property", "default.api.timeout.ms=500"],
+            [
+                "share-consumer-perf-test",
+                "--topic",
+                "t",
+                "--num-records",
+                "1",
+                "--command-property",
+                "default.api.timeout.ms=500",
+            ],
+        ):
             with self.subTest(tool):
                 done = run(tool, *words, "--bootstrap-server", "127.0.0.1:1", check=False)
                 self.assertEqual((done.returncode, done.stdout, done.stderr.count("\n")), (1, "", 1), done.stderr)

@@ -45,7 +45,8 @@ class DelayingProxy:
     async def serve(self, targets):
         servers = [
             await asyncio.start_server(lambda r, w, target=target: self.forward(r, w, target), "127.0.0.1", port)
-            for port, target in targets.items()]
+            for port, target in targets.items()
+        ]
         await asyncio.to_thread(self.stopped.wait)
         for server in servers:
             server.close()
@@ -98,7 +99,8 @@ class Slowness(unittest.TestCase):
     def send(self, topic, partitions, acks="all"):
         """Sends a record to each partition. Returns a function that waits for all acknowledgements."""
         producer = Producer(
-            {"bootstrap.servers": self.cluster.bootstrap, "acks": acks, "message.timeout.ms": 90_000, "log_level": 0})
+            {"bootstrap.servers": self.cluster.bootstrap, "acks": acks, "message.timeout.ms": 90_000, "log_level": 0}
+        )
         errors = []
         for partition in range(partitions):
             producer.produce(topic, b"x", partition=partition, on_delivery=lambda error, _: errors.append(error))
@@ -106,6 +108,7 @@ class Slowness(unittest.TestCase):
         def wait():
             producer.flush(100)
             self.assertEqual(errors, [None] * partitions, "\n".join(node.tail(25) for node in self.nodes))
+
         return wait
 
     def test_cluster_recovers_without_a_restart_after_all_disks_stall(self):
@@ -155,7 +158,8 @@ class Slowness(unittest.TestCase):
             node.write_config(
                 controller_quorum_voters=",".join(f"{n}@localhost:{port}" for n, port in proxy_ports.items()),
                 advertised_listeners=f"PLAINTEXT://127.0.0.1:{node.port},"
-                                     f"CONTROLLER://localhost:{proxy_ports[node.number]}")
+                f"CONTROLLER://localhost:{proxy_ports[node.number]}",
+            )
         self.slow_down("lookup", 2500)
         self.cluster.start(timeout=120)
         self.cluster.create_topic("orders", 3)
@@ -191,8 +195,12 @@ class BlockedLog(unittest.TestCase):
         self.addCleanup(self.pipe.close)
         os.write(writing, b"\n" * fcntl.fcntl(writing, fcntl.F_GETPIPE_SZ))
         self.node.process = subprocess.Popen(
-            [BINARY, "server-start", self.node.config], stdout=writing, stderr=writing, start_new_session=True,
-            env=dict(os.environ, SWIFT_BACKTRACE="enable=no"))
+            [BINARY, "server-start", self.node.config],
+            stdout=writing,
+            stderr=writing,
+            start_new_session=True,
+            env=dict(os.environ, SWIFT_BACKTRACE="enable=no"),
+        )
         os.close(writing)
         self.node.wait_ready()
 

@@ -9,7 +9,7 @@ from confluent_kafka import Producer
 from databases import MariaDB, PostgreSQL, SQLite, eventually
 from standalone_worker import WorkerTestCase
 
-ODD = "it's \"é\" \\ ? $1 😀"
+ODD = 'it\'s "é" \\ ? $1 😀'
 
 
 def field(name, kind, optional=True, logical=None, **members):
@@ -18,8 +18,12 @@ def field(name, kind, optional=True, logical=None, **members):
 
 
 def struct(fields, *values):
-    return json.dumps({"schema": {"type": "struct", "optional": False, "fields": fields},
-                       "payload": {f["field"]: value for f, value in zip(fields, values)}})
+    return json.dumps(
+        {
+            "schema": {"type": "struct", "optional": False, "fields": fields},
+            "payload": {f["field"]: value for f, value in zip(fields, values)},
+        }
+    )
 
 
 KEY = [field("id", "int32", False)]
@@ -36,9 +40,14 @@ class Scenarios:
         self.assertEqual(producer.flush(120), 0)
 
     def connector(self, name, kind, settings):
-        self.create(name, {"connector.class": f"io.confluent.connect.jdbc.Jdbc{kind}Connector",
-                           **self.database.jdbc_settings(),
-                           **{key.replace("_", "."): str(value) for key, value in settings.items()}})
+        self.create(
+            name,
+            {
+                "connector.class": f"io.confluent.connect.jdbc.Jdbc{kind}Connector",
+                **self.database.jdbc_settings(),
+                **{key.replace("_", "."): str(value) for key, value in settings.items()},
+            },
+        )
 
     def sink(self, name, **settings):
         self.connector(name, "Sink", {"topics": name, "retry_backoff_ms": 200, "max_retries": 500, **settings})
@@ -53,42 +62,77 @@ class Scenarios:
                 return self.database.sql(query)
             except AssertionError as error:  # The sink may not have created the table or the column yet.
                 return str(error)
+
         expected = [[str(value) for value in row] for row in expected]
         eventually(lambda: rows() == expected, lambda: f"{expected}, not {rows()}\n{self.worker.log()[-1500:]}")
 
     def assert_ids(self, name, expected):
         def ids():
             return [row["id"] for row in self.reader.payloads(f"from-{name}")]
+
         eventually(lambda: len(ids()) >= len(expected), lambda: f"{expected}\n{self.worker.log()[-1500:]}")
         self.assertEqual(ids(), expected)
 
     def test_sink_creates_upserts_deletes_and_evolves_in_record_order(self):
         wider = [*ROW, field("rank", "int64", False, default=7)]
         key = [struct(KEY, n) for n in range(5)]
-        self.produce("people", (key[0], None), (key[1], struct(ROW, 1, "a")), (key[1], struct(ROW, 1, ODD)),
-                     (key[2], struct(ROW, 2, "b")), (key[2], None), (key[3], struct(ROW, 3, "c")), (key[3], None),
-                     (key[3], struct(wider, 3, "d", 9)), (key[3], struct(wider, 3, "__debezium_unavailable_value", 10)))
-        self.sink("people", insert_mode="upsert", pk_mode="record_key", delete_enabled=True, auto_create=True,
-                  auto_evolve=True, table_name_format="t_${topic}")
+        self.produce(
+            "people",
+            (key[0], None),
+            (key[1], struct(ROW, 1, "a")),
+            (key[1], struct(ROW, 1, ODD)),
+            (key[2], struct(ROW, 2, "b")),
+            (key[2], None),
+            (key[3], struct(ROW, 3, "c")),
+            (key[3], None),
+            (key[3], struct(wider, 3, "d", 9)),
+            (key[3], struct(wider, 3, "__debezium_unavailable_value", 10)),
+        )
+        self.sink(
+            "people",
+            insert_mode="upsert",
+            pk_mode="record_key",
+            delete_enabled=True,
+            auto_create=True,
+            auto_evolve=True,
+            table_name_format="t_${topic}",
+        )
         self.assert_rows("SELECT * FROM t_people ORDER BY id", [[1, ODD, 7], [3, "d", 10]])
 
     def test_sink_updates_and_deletes_by_a_composite_key(self):
-        self.database.sql("CREATE TABLE pairs (a int, b varchar(9), n int, PRIMARY KEY (a, b));"
-                          "INSERT INTO pairs VALUES (1, 'x', 0), (1, 'y', 0), (2, 'x', 0)")
+        self.database.sql(
+            "CREATE TABLE pairs (a int, b varchar(9), n int, PRIMARY KEY (a, b));"
+            "INSERT INTO pairs VALUES (1, 'x', 0), (1, 'y', 0), (2, 'x', 0)"
+        )
         key, value = [field("a", "int32"), field("b", "string")], [field("n", "int32"), field("ignored", "string")]
-        self.produce("pairs", (struct(key, 1, "x"), struct(value, 5, "i")),
-                     (struct(key, 9, "x"), struct(value, 5, "i")), (struct(key, 1, "y"), None),
-                     (struct(key, 2, "y"), None))
+        self.produce(
+            "pairs",
+            (struct(key, 1, "x"), struct(value, 5, "i")),
+            (struct(key, 9, "x"), struct(value, 5, "i")),
+            (struct(key, 1, "y"), None),
+            (struct(key, 2, "y"), None),
+        )
         self.sink("pairs", insert_mode="update", pk_mode="record_key", delete_enabled=True, fields_whitelist="n")
         self.assert_rows("SELECT * FROM pairs ORDER BY a", [[1, "x", 5], [2, "x", 0]])
 
     def test_sink_isolates_rejected_records_or_fails_with_their_offset(self):
         self.database.sql("CREATE TABLE checked (id int PRIMARY KEY, name varchar(9) NOT NULL)")
-        values = [struct(ROW, 1, "a"), struct(ROW, 2, None), struct(ROW, 3, "c"), struct(ROW, 1, "again"), None,
-                  struct([*ROW, field("unknown", "int32")], 4, "d", 1), struct(ROW, 5, "e")]
+        values = [
+            struct(ROW, 1, "a"),
+            struct(ROW, 2, None),
+            struct(ROW, 3, "c"),
+            struct(ROW, 1, "again"),
+            None,
+            struct([*ROW, field("unknown", "int32")], 4, "d", 1),
+            struct(ROW, 5, "e"),
+        ]
         self.produce("checked", *((None, value) for value in values))
-        self.sink("checked", errors_tolerance="all", errors_deadletterqueue_topic_name="rejected",
-                  errors_deadletterqueue_topic_replication_factor=1)
+        self.sink(
+            "checked",
+            errors_tolerance="all",
+            errors_deadletterqueue_topic_name="rejected",
+            errors_deadletterqueue_topic_replication_factor=1,
+        )
         self.assert_rows("SELECT id FROM checked ORDER BY id", [[1], [3], [5]])
         eventually(lambda: len(self.reader.read("rejected")) == 4, "the dead letters")
         self.sink("strict", topics="checked")
@@ -97,23 +141,33 @@ class Scenarios:
     def test_sink_keys_a_large_batch_by_kafka_coordinates(self):
         self.produce("many", *((None, struct(ROW, n, "x")) for n in range(1200)))
         self.sink("many", insert_mode="upsert", pk_mode="kafka", auto_create=True, batch_size=500)
-        self.assert_rows("SELECT count(*), max(__connect_offset), max(__connect_topic) FROM many",
-                         [[1200, 1199, "many"]])
+        self.assert_rows(
+            "SELECT count(*), max(__connect_offset), max(__connect_topic) FROM many", [[1200, 1199, "many"]]
+        )
 
     def test_values_survive_a_round_trip_through_sink_and_source(self):
         self.database.sql(f"""CREATE TABLE typed (id bigint NOT NULL, small smallint, ratio double precision,
             name text, raw {self.BYTES}, price decimal(10,2), born date, clock {self.TIME}, at {self.TIMESTAMP})""")
-        fields = [field("id", "int64", False), field("small", "int16"), field("ratio", "double"),
-                  field("name", "string"), field("raw", "bytes"),
-                  field("price", "bytes", logical="Decimal", parameters={"scale": "2"}),
-                  field("born", "int32", logical="Date"), field("clock", "int32", logical="Time"),
-                  field("at", "int64", logical="Timestamp")]
-        rows = [[2**62, -7, 0.1, ODD, base64.b64encode(b"\0'\xff").decode(), "BNI=", 18321, 3723450, 1593651845678],
-                [1, *[None] * 8]]
+        fields = [
+            field("id", "int64", False),
+            field("small", "int16"),
+            field("ratio", "double"),
+            field("name", "string"),
+            field("raw", "bytes"),
+            field("price", "bytes", logical="Decimal", parameters={"scale": "2"}),
+            field("born", "int32", logical="Date"),
+            field("clock", "int32", logical="Time"),
+            field("at", "int64", logical="Timestamp"),
+        ]
+        rows = [
+            [2**62, -7, 0.1, ODD, base64.b64encode(b"\0'\xff").decode(), "BNI=", 18321, 3723450, 1593651845678],
+            [1, *[None] * 8],
+        ]
         self.produce("typed", *((None, struct(fields, *row)) for row in rows))
         self.sink("typed", db_timezone="Europe/Berlin")
-        self.assert_rows("SELECT at, price FROM typed ORDER BY id",
-                         [["NULL", "NULL"], ["2020-07-02 03:04:05.678", "12.34"]])
+        self.assert_rows(
+            "SELECT at, price FROM typed ORDER BY id", [["NULL", "NULL"], ["2020-07-02 03:04:05.678", "12.34"]]
+        )
         self.source("typed-source", table_whitelist="typed", mode="bulk", db_timezone="Europe/Berlin")
         # Bulk mode reads the table again at each interval.
         eventually(lambda: len(self.reader.read("from-typed")) >= 4, lambda: f"{self.worker.failure('typed-source')}")
@@ -123,13 +177,26 @@ class Scenarios:
         self.assertEqual([f["optional"] for f in schema["fields"]], [False] + [True] * 8)
 
     def test_sink_creates_a_column_for_every_type(self):
-        fields = [field(f"c_{kind}", kind, default=value) for kind, value in (
-            ("boolean", True), ("int8", -1), ("int16", 2), ("int32", 3), ("int64", 4), ("float", 1.5), ("double", 2.5),
-            ("string", ODD), ("bytes", "AAE="))]
-        fields += [field("price", "bytes", logical="Decimal", parameters={"scale": "2"}, default="BNI="),
-                   field("born", "int32", logical="Date", default=1),
-                   field("clock", "int32", logical="Time", default=1),
-                   field("at", "int64", logical="Timestamp", default=1)]
+        fields = [
+            field(f"c_{kind}", kind, default=value)
+            for kind, value in (
+                ("boolean", True),
+                ("int8", -1),
+                ("int16", 2),
+                ("int32", 3),
+                ("int64", 4),
+                ("float", 1.5),
+                ("double", 2.5),
+                ("string", ODD),
+                ("bytes", "AAE="),
+            )
+        ]
+        fields += [
+            field("price", "bytes", logical="Decimal", parameters={"scale": "2"}, default="BNI="),
+            field("born", "int32", logical="Date", default=1),
+            field("clock", "int32", logical="Time", default=1),
+            field("at", "int64", logical="Timestamp", default=1),
+        ]
         self.produce("created", (None, struct(fields, *(f["default"] for f in fields))))
         self.sink("created", auto_create=True)
         self.assert_rows("SELECT c_int8, c_float, c_string, price FROM created", [[-1, 1.5, ODD, "12.34"]])
@@ -137,13 +204,17 @@ class Scenarios:
         self.assert_rows("SELECT count(*) FROM (SELECT DISTINCT * FROM created) d", [[1]])
 
     def test_incrementing_source_continues_at_its_offset_after_a_restart(self):
-        self.database.sql(f"CREATE TABLE orders (id {self.SERIAL} PRIMARY KEY, amount decimal(5,0));"
-                          "INSERT INTO orders (amount) VALUES (1), (2), (3)")
+        self.database.sql(
+            f"CREATE TABLE orders (id {self.SERIAL} PRIMARY KEY, amount decimal(5,0));"
+            "INSERT INTO orders (amount) VALUES (1), (2), (3)"
+        )
         settings = {"mode": "incrementing", "batch_max_rows": 2, "numeric_mapping": "best_fit", "tasks_max": 2}
         self.source("orders", **settings)
         eventually(lambda: self.worker.offset("orders") == {"incrementing": 3}, lambda: self.worker.failure("orders"))
-        self.assertEqual(self.worker.request("GET", "/connectors/orders/offsets")[1]["offsets"][0]["partition"],
-                         {"protocol": "1", "table": self.QUALIFIER + "orders"})
+        self.assertEqual(
+            self.worker.request("GET", "/connectors/orders/offsets")[1]["offsets"][0]["partition"],
+            {"protocol": "1", "table": self.QUALIFIER + "orders"},
+        )
         self.restart_worker()
         self.database.sql("INSERT INTO orders (amount) VALUES (4)")
         self.source("orders", **settings)
@@ -156,14 +227,23 @@ class Scenarios:
             (1, '2020-01-02 00:00:00.25', NULL), (9, '2999-01-01 00:00:00', NULL)""")
         common = {"timestamp_column_name": "changed,created", "batch_max_rows": 1, "db_timezone": "America/New_York"}
         self.source("dated", mode="timestamp+incrementing", incrementing_column_name="id", **common)
-        self.source("queried", mode="timestamp", query="SELECT * FROM dated WHERE id <> 3", topic_prefix="from-queried",
-                    **common)
+        self.source(
+            "queried",
+            mode="timestamp",
+            query="SELECT * FROM dated WHERE id <> 3",
+            topic_prefix="from-queried",
+            **common,
+        )
         self.assert_ids("dated", [2, 1])
         self.assert_ids("queried", [2, 1])
-        eventually(lambda: self.worker.offset("queried") == {"timestamp": 1577941200250, "timestamp_nanos": 250000000},
-                   lambda: self.worker.offset("queried"))
-        self.database.sql("INSERT INTO dated VALUES (3, '2020-01-02 00:00:00.25', NULL);"
-                          "UPDATE dated SET changed = '2021-01-01 00:00:00' WHERE id = 2")
+        eventually(
+            lambda: self.worker.offset("queried") == {"timestamp": 1577941200250, "timestamp_nanos": 250000000},
+            lambda: self.worker.offset("queried"),
+        )
+        self.database.sql(
+            "INSERT INTO dated VALUES (3, '2020-01-02 00:00:00.25', NULL);"
+            "UPDATE dated SET changed = '2021-01-01 00:00:00' WHERE id = 2"
+        )
         self.assert_ids("dated", [2, 1, 3, 2])
         self.assert_ids("queried", [2, 1, 2])
 
@@ -173,8 +253,11 @@ class Scenarios:
         self.assertIn("validate.non.null", eventually(lambda: self.worker.failure("loose"), "the failure"))
 
     def rejection(self, settings):
-        status, body = self.worker.request("PUT", "/connectors/rejected/config", {
-            "connector.class": "JdbcSink", "topics": "t", **self.database.jdbc_settings(), **settings})
+        status, body = self.worker.request(
+            "PUT",
+            "/connectors/rejected/config",
+            {"connector.class": "JdbcSink", "topics": "t", **self.database.jdbc_settings(), **settings},
+        )
         self.assertEqual(status, 400)
         return body["message"]
 
@@ -219,11 +302,19 @@ class WithPostgreSQL(ServerScenarios, WorkerTestCase):
             CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'refused'; END $$;
             CREATE TRIGGER refuse BEFORE INSERT ON hostile FOR EACH ROW WHEN (NEW.id = 2) EXECUTE FUNCTION refuse()""")
         names = ["xmin", "a\0b", "é" * 40, 'b" int); DROP TABLE hostile; --']
-        values = [struct(ROW, 1, random.Random(1).randbytes(20_000).hex()), struct(ROW, 2, "b"),
-                  *(struct([*KEY, field(name, "int32")], number, 7) for number, name in enumerate(names, 3))]
+        values = [
+            struct(ROW, 1, random.Random(1).randbytes(20_000).hex()),
+            struct(ROW, 2, "b"),
+            *(struct([*KEY, field(name, "int32")], number, 7) for number, name in enumerate(names, 3)),
+        ]
         self.produce("hostile", *((None, value) for value in values))
-        self.sink("hostile", auto_evolve=True, errors_tolerance="all", errors_deadletterqueue_topic_name="refused",
-                  errors_deadletterqueue_topic_replication_factor=1)
+        self.sink(
+            "hostile",
+            auto_evolve=True,
+            errors_tolerance="all",
+            errors_deadletterqueue_topic_name="refused",
+            errors_deadletterqueue_topic_replication_factor=1,
+        )
         self.assert_rows(f"SELECT id, {'é' * 31} FROM hostile ORDER BY id", [[5, 7], [6, "NULL"]])
         eventually(lambda: len(self.reader.read("refused")) == 4, "the dead letters")
 
@@ -234,13 +325,19 @@ class WithPostgreSQL(ServerScenarios, WorkerTestCase):
 
     def test_sink_writes_text_to_typed_columns_and_folds_unquoted_names(self):
         self.database.sql("CREATE TABLE folded (id uuid, doc jsonb, tags text[])")
-        fields = [field("ID", "string"), field("doc", "string"),
-                  field("tags", "array", items={"type": "string", "optional": True}), field("Added", "int32")]
+        fields = [
+            field("ID", "string"),
+            field("doc", "string"),
+            field("tags", "array", items={"type": "string", "optional": True}),
+            field("Added", "int32"),
+        ]
         uuid = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"
         self.produce("Folded", (None, struct(fields, uuid, '{"a":1}', [ODD, None, "NULL"], 5)))
         self.sink("Folded", quote_sql_identifiers="never", auto_evolve=True)
-        self.assert_rows("SELECT id, doc, tags[1], tags[2] IS NULL, tags[3] IS NULL, added FROM folded",
-                         [[uuid, '{"a": 1}', ODD, "t", "f", 5]])
+        self.assert_rows(
+            "SELECT id, doc, tags[1], tags[2] IS NULL, tags[3] IS NULL, added FROM folded",
+            [[uuid, '{"a": 1}', ODD, "t", "f", 5]],
+        )
 
 
 class WithMariaDB(ServerScenarios, WorkerTestCase):
@@ -260,8 +357,13 @@ class WithMariaDB(ServerScenarios, WorkerTestCase):
         self.restart_database([*plain, f"--ssl-cert={server}", f"--ssl-key={server[:-3]}key"])
         url = self.database.jdbc_settings()["connection.url"] + "?sslMode=verify-full&serverSslCert="
         self.assertIn("TLS mode", self.rejection({"connection.url": url + other}))
-        self.source("cipher", mode="bulk", query="SHOW STATUS LIKE 'Ssl_cipher'", topic_prefix="cipher",
-                    connection_url=url + server)
+        self.source(
+            "cipher",
+            mode="bulk",
+            query="SHOW STATUS LIKE 'Ssl_cipher'",
+            topic_prefix="cipher",
+            connection_url=url + server,
+        )
         self.assertTrue(self.worker.wait("cipher", lambda: self.reader.payloads("cipher"), "a row")[0]["Value"])
 
     def test_sink_isolates_a_record_that_exceeds_the_servers_packet_limit(self):
@@ -269,8 +371,12 @@ class WithMariaDB(ServerScenarios, WorkerTestCase):
         self.database.sql("SET GLOBAL max_allowed_packet = 300032; CREATE TABLE sizes (id int, name longtext)")
         names = ["a\0b", "x" * 600_000, "y" * 200_000, "z" * 200_000]
         self.produce("sizes", *((None, struct(ROW, number, name)) for number, name in enumerate(names)))
-        self.sink("sizes", errors_tolerance="all", errors_deadletterqueue_topic_name="oversized",
-                  errors_deadletterqueue_topic_replication_factor=1)
+        self.sink(
+            "sizes",
+            errors_tolerance="all",
+            errors_deadletterqueue_topic_name="oversized",
+            errors_deadletterqueue_topic_replication_factor=1,
+        )
         self.assert_rows("SELECT id, length(name) FROM sizes ORDER BY id", [[0, 3], [2, 200_000], [3, 200_000]])
         eventually(lambda: len(self.reader.read("oversized")) == 1, "the dead letter")
 
@@ -295,8 +401,14 @@ class WithSQLite(Scenarios, WorkerTestCase):
     def test_replace_field_accepts_the_setting_names_of_kafka_3(self):
         fields = [*ROW, field("card", "string"), field("pin", "int32")]
         self.produce("masked", (None, struct(fields, 1, "a", "4111", 7)))
-        self.sink("masked", auto_create=True, transforms="t", transforms_t_type="ReplaceField$Value",
-                  transforms_t_blacklist="card", transforms_t_whitelist="id, name, card")
+        self.sink(
+            "masked",
+            auto_create=True,
+            transforms="t",
+            transforms_t_type="ReplaceField$Value",
+            transforms_t_blacklist="card",
+            transforms_t_whitelist="id, name, card",
+        )
         self.assert_rows("SELECT * FROM masked", [[1, "a"]])
 
     def test_file_outside_the_allowed_directories_is_rejected(self):

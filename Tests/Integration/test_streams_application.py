@@ -11,8 +11,18 @@ from streams_application import SETTINGS, SINGLE_NODE, ApplicationCase, Scenario
 
 
 def configure_group(case, *configs):
-    run("configs", "--bootstrap-server", case.cluster.bootstrap, "--alter", "--entity-type", "groups",
-        "--entity-name", case.name, "--add-config", ",".join(configs))
+    run(
+        "configs",
+        "--bootstrap-server",
+        case.cluster.bootstrap,
+        "--alter",
+        "--entity-type",
+        "groups",
+        "--entity-name",
+        case.name,
+        "--add-config",
+        ",".join(configs),
+    )
 
 
 class SingleNodeCase(unittest.TestCase):
@@ -31,8 +41,9 @@ class Applications(Scenarios, SingleNodeCase):
         self.send(*["a"] * 50)
         for instance in instances:
             instance.wait_response("get counts a stale", "ok 50")
-        wait_for(lambda: sorted(instance.ask("get counts a")[:13] for instance in instances)
-                 == ["error standby", "ok 50"])
+        wait_for(
+            lambda: sorted(instance.ask("get counts a")[:13] for instance in instances) == ["error standby", "ok 50"]
+        )
         active, standby = instances if instances[0].ask("get counts a") == "ok 50" else reversed(instances)
         standby.lines.clear()
         active.kill()
@@ -92,8 +103,9 @@ class Applications(Scenarios, SingleNodeCase):
         instance.ask("remove-thread")  # The response shows that the control loop has handled the pause.
         for _ in range(100):
             self.send(*["1".rjust(1000, "0")] * 5)
-        wait_for(lambda: sum(instance.metric("input_buffer_bytes")) >= 10_000
-                 and sum(instance.metric("task_input_lag")) > 0)
+        wait_for(
+            lambda: sum(instance.metric("input_buffer_bytes")) >= 10_000 and sum(instance.metric("task_input_lag")) > 0
+        )
         self.assertLess(sum(instance.metric("input_buffer_bytes")), 50_000)
         self.assertEqual(instance.metric("processed_records_total"), [0])
         instance.ask("resume")
@@ -121,8 +133,21 @@ class Applications(Scenarios, SingleNodeCase):
         self.send("a b c")
         self.start("count", repartition_purge_interval_ms=100)
         topic = f"{self.name}-words-repartition"
-        wait_for(lambda: run("get-offsets", "--bootstrap-server", self.cluster.bootstrap, "--topic", topic,
-                             "--time", "earliest", check=False).stdout.strip() == f"{topic}:0:3")
+        wait_for(
+            lambda: (
+                run(
+                    "get-offsets",
+                    "--bootstrap-server",
+                    self.cluster.bootstrap,
+                    "--topic",
+                    topic,
+                    "--time",
+                    "earliest",
+                    check=False,
+                ).stdout.strip()
+                == f"{topic}:0:3"
+            )
+        )
 
 
 class BadInput(ApplicationCase, SingleNodeCase):
@@ -156,15 +181,20 @@ class BadInput(ApplicationCase, SingleNodeCase):
         self.create("in", "out", "dead")
         self.send("1", "x", "13", "14", "2", partition=0)
         instance = self.start(
-            "numbers", processing_guarantee="exactly_once_v2", errors_dead_letter_queue_topic_name=f"{self.name}-dead",
+            "numbers",
+            processing_guarantee="exactly_once_v2",
+            errors_dead_letter_queue_topic_name=f"{self.name}-dead",
             deserialization_exception_handler="org.apache.kafka.streams.errors.LogAndContinueExceptionHandler",
-            processing_exception_handler="LogAndContinueProcessingExceptionHandler", test_production_handler="resume")
+            processing_exception_handler="LogAndContinueProcessingExceptionHandler",
+            test_production_handler="resume",
+        )
         self.assertEqual(self.values(2), ["1", "2"])
         letters = {dict(letter.headers())["__streams.errors.offset"]: letter.value() for letter in self.read(3, "dead")}
         self.assertEqual(letters, {b"1": b"x", b"2": b"13", b"3": None})
         wait_for(lambda: instance.metric("dropped_records_total") == [3])
-        self.assertIn(f"dropped a record in processor check at topic {self.name}-in, partition 0, offset 2",
-                      instance.output)
+        self.assertIn(
+            f"dropped a record in processor check at topic {self.name}-in, partition 0, offset 2", instance.output
+        )
 
     def test_a_replaced_thread_retries_the_record(self):
         self.create("in", "out")
@@ -190,8 +220,9 @@ class BadInput(ApplicationCase, SingleNodeCase):
 
     def test_an_input_without_an_offset_fails_if_reset_is_disabled(self):
         self.create("in", partitions=1)
-        self.assert_fails(self.start("numbers", auto_offset_reset="none"),
-                          f"{self.name}-in, partition 0 has no committed")
+        self.assert_fails(
+            self.start("numbers", auto_offset_reset="none"), f"{self.name}-in, partition 0 has no committed"
+        )
 
     def test_a_locked_or_corrupt_state_directory_stops_the_start(self):
         self.create("in", "out")
@@ -226,8 +257,14 @@ class BadInput(ApplicationCase, SingleNodeCase):
         instance = self.start("count")
         instance.wait_response("get counts a", "ok 2")
         instance.stop()
-        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete",
-            "--topic", f"{self.name}-counts-changelog")
+        run(
+            "topics",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--delete",
+            "--topic",
+            f"{self.name}-counts-changelog",
+        )
         instance.start()
         instance.wait_line("The local state is deleted and restored.")
         instance.wait_response("get counts a", "ok 0")
@@ -235,8 +272,9 @@ class BadInput(ApplicationCase, SingleNodeCase):
     def test_a_full_disk_stops_the_start(self):
         os.makedirs(directory := os.path.join(self.directory, "full", self.name))
         os.symlink("/dev/full", os.path.join(directory, "martlet-process-id.tmp"))
-        self.assert_fails(self.start("count", state_dir=os.path.dirname(directory)),
-                          "No space left on device", directory)
+        self.assert_fails(
+            self.start("count", state_dir=os.path.dirname(directory)), "No space left on device", directory
+        )
 
     def test_a_topology_that_orphans_state_needs_an_override(self):
         self.create("in", "out")

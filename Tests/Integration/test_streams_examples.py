@@ -23,11 +23,14 @@ def read(*patterns):
 
 class Guides(unittest.TestCase):
     def test_every_swift_block_is_an_excerpt_of_an_example(self):
-        sources = [" ".join(text.split()) for _, text in read(
-            "docs/examples/streams/*/*.swift", "docs/examples/swift/Sources/*/*.swift")]
+        sources = [
+            " ".join(text.split())
+            for _, text in read("docs/examples/streams/*/*.swift", "docs/examples/swift/Sources/*/*.swift")
+        ]
         pages = read("README.md", "docs/streams/*.md", "Sources/Streams/*/*.docc/*.md")
-        excerpts = [(path, block) for path, text in pages
-                    for block in re.findall(r"```swift\n(.*?)```", text, re.DOTALL)]
+        excerpts = [
+            (path, block) for path, text in pages for block in re.findall(r"```swift\n(.*?)```", text, re.DOTALL)
+        ]
         self.assertGreater(len(excerpts), 10)
         for path, block in excerpts:
             self.assertTrue(any(" ".join(block.split()) in source for source in sources), f"{path}:\n{block}")

@@ -24,7 +24,8 @@ class RecoveryCase(ApplicationCase, SingleNodeCase):
 
     def open_transaction(self, suffix, count, **record):
         producer = Producer(
-            {"bootstrap.servers": self.cluster.bootstrap, "transactional.id": self.name, "log_level": 0})
+            {"bootstrap.servers": self.cluster.bootstrap, "transactional.id": self.name, "log_level": 0}
+        )
         producer.init_transactions(TIMEOUT)
         producer.begin_transaction()
         for _ in range(count):
@@ -77,10 +78,21 @@ class StaleState(RecoveryCase):
 
     def test_the_largest_timestamp_in_a_sliding_window_changelog_is_harmless(self):
         self.create("in", "out", partitions=1)
-        run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--partitions", "1",
-            "--topic", f"{self.name}-counts-changelog", "--config", f"message.timestamp.after.max.ms={2**63 - 1}")
-        self.send(struct.pack(">q", 1), topic="counts-changelog", key=b"k" + struct.pack(">qi", 1000, 0),
-                  timestamp=2**63 - 1)
+        run(
+            "topics",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--create",
+            "--partitions",
+            "1",
+            "--topic",
+            f"{self.name}-counts-changelog",
+            "--config",
+            f"message.timestamp.after.max.ms={2**63 - 1}",
+        )
+        self.send(
+            struct.pack(">q", 1), topic="counts-changelog", key=b"k" + struct.pack(">qi", 1000, 0), timestamp=2**63 - 1
+        )
         self.send("", timestamp=2500)
         instance = self.start("sliding")
         wait_for(lambda: instance.process.poll() is not None or self.read(0, partitions=1))
@@ -143,8 +155,12 @@ class Queries(RecoveryCase):
         instance = self.start("stores")
         for store in "windows", "sessions":
             for first, last in (0, 2**63 - 1), (1000, 50_000_000), (1001, 59_999_999), (2000, 3000):
-                rows = sorted(f"{key}@{time_ms}={number}" for number, key in enumerate(["b", "b\0", "bb", "c"], 1)
-                              for time_ms in times if first <= time_ms <= last)
+                rows = sorted(
+                    f"{key}@{time_ms}={number}"
+                    for number, key in enumerate(["b", "b\0", "bb", "c"], 1)
+                    for time_ms in times
+                    if first <= time_ms <= last
+                )
                 instance.wait_response(f"all-{store} {store} b,c,{first},{last}", " ".join(["ok", *rows]))
             self.assertEqual(instance.ask(f"all-{store} {store} c,b,0,60000000"), "ok")
 
@@ -166,8 +182,10 @@ class Queries(RecoveryCase):
         instance.wait_line("event restoreStarted counts")
         transaction.abort_transaction(TIMEOUT)
         instance.wait_line("state running")
-        self.assertEqual([line for line in instance.lines if line.startswith("event")][-2:],
-                         ["event batchRestored counts 2 0", "event restoreCompleted counts 2 0"])
+        self.assertEqual(
+            [line for line in instance.lines if line.startswith("event")][-2:],
+            ["event batchRestored counts 2 0", "event restoreCompleted counts 2 0"],
+        )
 
     def test_a_standby_reports_events_and_does_not_serve_a_store_without_a_changelog(self):
         self.create("in", "out", partitions=1)

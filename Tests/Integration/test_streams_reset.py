@@ -3,8 +3,6 @@
 import os
 import signal
 import subprocess
-import tempfile
-import time
 import unittest
 
 from cluster import BINARY, Cluster, run
@@ -26,15 +24,21 @@ class StreamsReset(unittest.TestCase):
         self.cluster.create_topic(self.input, 2)
         for _ in range(2):
             self.tool("verifiable-producer", "--topic", self.input, "--max-messages", "30", "--repeating-keys", "2")
-        self.tool("verifiable-consumer", "--topic", self.input, "--group-id", self.application,
-                  "--max-messages", "60")
+        self.tool("verifiable-consumer", "--topic", self.input, "--group-id", self.application, "--max-messages", "60")
 
     def tool(self, *arguments, check=True, **more):
         return run(*arguments, "--bootstrap-server", self.cluster.bootstrap, check=check, **more)
 
     def reset(self, *arguments, check=True, topics=None):
-        return self.tool("streams-application-reset", "--application-id", self.application,
-                         "--input-topics", topics or self.input, *arguments, check=check)
+        return self.tool(
+            "streams-application-reset",
+            "--application-id",
+            self.application,
+            "--input-topics",
+            topics or self.input,
+            *arguments,
+            check=check,
+        )
 
     def offsets(self):
         """Returns the group's committed offsets by partition."""
@@ -48,12 +52,15 @@ class StreamsReset(unittest.TestCase):
     def offset_lines(self, offsets):
         return "".join(
             f"Topic: {self.input} Partition: {partition} Offset: {offset}\n"
-            for partition, offset in sorted(offsets.items()))
+            for partition, offset in sorted(offsets.items())
+        )
 
     def expected(self, offsets, deleted="[]", note=""):
-        return (f"Reset-offsets for input topics [{self.input}]\n"
-                f"Following input topics offsets will be reset to (for consumer group {self.application})\n"
-                f"{note}{self.offset_lines(offsets)}Done.\nDeleting inferred internal topics {deleted}\nDone.\n")
+        return (
+            f"Reset-offsets for input topics [{self.input}]\n"
+            f"Following input topics offsets will be reset to (for consumer group {self.application})\n"
+            f"{note}{self.offset_lines(offsets)}Done.\nDeleting inferred internal topics {deleted}\nDone.\n"
+        )
 
     def test_streams_reset_rewinds_input_topics_and_deletes_internal_topics(self):
         made = [f"{self.application}-counts-changelog", f"{self.application}-KSTREAM-1-repartition"]
@@ -64,7 +71,8 @@ class StreamsReset(unittest.TestCase):
         self.assertEqual(
             self.reset("--dry-run").stdout,
             "----Dry run displays the actions which will be performed when running Streams Reset Tool----\n"
-            + self.expected({0: 0, 1: 0}, listed))
+            + self.expected({0: 0, 1: 0}, listed),
+        )
         self.assertEqual(self.offsets(), ends)
         self.assertEqual(self.reset().stdout, self.expected({0: 0, 1: 0}, listed))
         self.assertEqual(self.offsets(), {0: 0, 1: 0})
@@ -77,32 +85,50 @@ class StreamsReset(unittest.TestCase):
         plan = os.path.join(self.cluster.directory, "plan.csv")
         with open(plan, "w") as file:
             file.write(f"{self.input},0,3\n{self.input},1,4\n")
-        high = "".join(f"New offset (1000) is higher than latest offset. Value will be set to {ends[p]}\n" for p in (0, 1))
-        empty = "".join(f"Partition {p} from topic {self.input} is empty, without a committed record. "
-                        "Falling back to latest known offset.\n" for p in (0, 1))
+        high = "".join(
+            f"New offset (1000) is higher than latest offset. Value will be set to {ends[p]}\n" for p in (0, 1)
+        )
+        empty = "".join(
+            f"Partition {p} from topic {self.input} is empty, without a committed record. "
+            "Falling back to latest known offset.\n"
+            for p in (0, 1)
+        )
         for words, offsets, note in (
-                (["--to-offset", "7"], {0: 7, 1: 7}, ""),
-                (["--shift-by", "-2"], {0: 5, 1: 5}, ""),
-                (["--from-file", plan], {0: 3, 1: 4}, ""),
-                (["--by-duration", "PT1H"], {0: 0, 1: 0}, ""),
-                (["--to-datetime", "2099-01-01T00:00:00.000"], ends, empty),
-                (["--to-earliest"], {0: 0, 1: 0}, ""),
-                (["--to-latest"], ends, ""),
-                (["--to-offset", "1000"], ends, high)):
+            (["--to-offset", "7"], {0: 7, 1: 7}, ""),
+            (["--shift-by", "-2"], {0: 5, 1: 5}, ""),
+            (["--from-file", plan], {0: 3, 1: 4}, ""),
+            (["--by-duration", "PT1H"], {0: 0, 1: 0}, ""),
+            (["--to-datetime", "2099-01-01T00:00:00.000"], ends, empty),
+            (["--to-earliest"], {0: 0, 1: 0}, ""),
+            (["--to-latest"], ends, ""),
+            (["--to-offset", "1000"], ends, high),
+        ):
             with self.subTest(words):
                 self.assertEqual(self.reset(*words).stdout, self.expected(offsets, note=note))
                 self.assertEqual(self.offsets(), offsets)
 
     def test_streams_reset_seeks_intermediate_topics_to_the_end(self):
-        output = self.tool("streams-application-reset", "--application-id", self.application,
-                         "--intermediate-topics", self.input).stdout
+        output = self.tool(
+            "streams-application-reset", "--application-id", self.application, "--intermediate-topics", self.input
+        ).stdout
         self.assertIn(f"Seek-to-end for intermediate topics [{self.input}]\n", output)
         self.assertEqual(self.offsets(), self.ends())
 
     def test_streams_reset_fails_with_active_members_unless_forced(self):
         process = subprocess.Popen(
-            [BINARY, "verifiable-consumer", "--topic", self.input, "--group-id", self.application,
-             "--bootstrap-server", self.cluster.bootstrap], text=True, stdout=subprocess.PIPE)
+            [
+                BINARY,
+                "verifiable-consumer",
+                "--topic",
+                self.input,
+                "--group-id",
+                self.application,
+                "--bootstrap-server",
+                self.cluster.bootstrap,
+            ],
+            text=True,
+            stdout=subprocess.PIPE,
+        )
         self.addCleanup(process.stdout.close)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
@@ -114,16 +140,21 @@ class StreamsReset(unittest.TestCase):
         self.assertEqual((rejected.returncode, rejected.stdout), (1, ""))
         self.assertIn(f"ERROR: Consumer group '{self.application}' is still active", rejected.stderr)
         forced = self.reset("--force").stdout
-        self.assertTrue(forced.startswith(
-            f"Force deleting all active members in the group: {self.application}\n"), forced)
+        self.assertTrue(
+            forced.startswith(f"Force deleting all active members in the group: {self.application}\n"), forced
+        )
         self.assertEqual(self.offsets(), {0: 0, 1: 0})
 
     def test_streams_reset_reports_missing_topics_and_conflicting_options(self):
         missing = self.reset(topics="nowhere", check=False)
         self.assertEqual(missing.returncode, 1)
         self.assertIn("Following input topics are not found, skipping them\nTopic: nowhere\n", missing.stdout)
-        for words in (["--internal-topics", self.input], ["--from-file", "/nowhere"],
-                      ["--to-datetime", "soon"], ["--by-duration", "long"]):
+        for words in (
+            ["--internal-topics", self.input],
+            ["--from-file", "/nowhere"],
+            ["--to-datetime", "soon"],
+            ["--by-duration", "long"],
+        ):
             with self.subTest(words):
                 rejected = self.reset(*words, check=False)
                 self.assertEqual((rejected.returncode, rejected.stderr.count("\n")), (1, 1), rejected.stderr)

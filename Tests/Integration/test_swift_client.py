@@ -34,14 +34,22 @@ class Security(unittest.TestCase):
             cluster.start()
             tls = {"ssl.truststore.type": "PEM", "ssl.truststore.location": cluster.certificates.authority}
             run_scenario("security", cluster, test_password=PASSWORDS["ann"], **tls)
-            run_scenario("hostProcess", cluster, security_protocol="SASL_SSL", sasl_mechanism="SCRAM-SHA-256",
-                         sasl_jaas_config=scram("ann", PASSWORDS["ann"]), **tls)
+            run_scenario(
+                "hostProcess",
+                cluster,
+                security_protocol="SASL_SSL",
+                sasl_mechanism="SCRAM-SHA-256",
+                sasl_jaas_config=scram("ann", PASSWORDS["ann"]),
+                **tls,
+            )
 
 
 class Operations(unittest.TestCase):
     def test_the_admin_client_manages_acls_quotas_and_reassignments(self):
-        authorizer = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-                      "super.users": "User:ANONYMOUS"}
+        authorizer = {
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users": "User:ANONYMOUS",
+        }
         with Cluster(1, **SETTINGS, **authorizer) as cluster:
             cluster.start()
             run_scenario("operations", cluster)
@@ -67,8 +75,9 @@ class ExamplePackage(unittest.TestCase):
     def test_the_example_builds_from_a_version_tag_without_the_server_and_runs(self):
         with tempfile.TemporaryDirectory(prefix="martlet-example-") as directory:
             example = os.path.join(directory, "example")
-            shutil.copytree(os.path.join(ROOT, "docs", "examples", "swift"), example,
-                            ignore=shutil.ignore_patterns(".build"))
+            shutil.copytree(
+                os.path.join(ROOT, "docs", "examples", "swift"), example, ignore=shutil.ignore_patterns(".build")
+            )
             with open(os.path.join(example, "Package.swift"), "r+") as manifest:
                 text, local = manifest.read(), '.package(name: "martlet", path: "../../..")'
                 self.assertIn(local, text)
@@ -78,8 +87,12 @@ class ExamplePackage(unittest.TestCase):
             self.call(example, "swift", "build")
 
             objects = glob.glob(os.path.join(example, ".build", "*", "debug", "*.build", "**", "*.o"), recursive=True)
-            compiled = {part.removesuffix(".build").removeprefix("_Martlet").lstrip("_")
-                        for path in objects for part in path.split(os.sep) if part.endswith(".build")}
+            compiled = {
+                part.removesuffix(".build").removeprefix("_Martlet").lstrip("_")
+                for path in objects
+                for part in path.split(os.sep)
+                if part.endswith(".build")
+            }
             self.assertLessEqual({"MartletClient", "ClientCore", "Model", "Client"}, compiled)
             for layer in "Server", "StateMachines", "Tools", "Simulation":
                 self.assertEqual(compiled & set(os.listdir(os.path.join(ROOT, "Sources", layer))), set())

@@ -29,8 +29,15 @@ class TlsCase(unittest.TestCase):
         cls.cluster.start()
 
     def tool(self, name, *arguments, properties=None, **more):
-        return run(name, "--bootstrap-server", self.cluster.bootstrap, "--command-config", properties or self.admin,
-                   *arguments, **more)
+        return run(
+            name,
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--command-config",
+            properties or self.admin,
+            *arguments,
+            **more,
+        )
 
     def topic(self, partitions=3):
         name = self.id().split(".")[-1]
@@ -68,8 +75,20 @@ class Nodes(TlsCase):
         read = self.tool("console-consumer", "--topic", topic, "--from-beginning", "--max-messages", "40").stdout
         self.assertEqual(sorted(read.splitlines()), sorted(lines))
         # The older options `--consumer.config` and `--consumer-property` also work.
-        old = run("console-consumer", "--bootstrap-server", self.cluster.bootstrap, "--topic", topic, "--from-beginning",
-                  "--max-messages", "1", "--consumer.config", self.admin, "--consumer-property", "client.id=old")
+        old = run(
+            "console-consumer",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--topic",
+            topic,
+            "--from-beginning",
+            "--max-messages",
+            "1",
+            "--consumer.config",
+            self.admin,
+            "--consumer-property",
+            "client.id=old",
+        )
         self.assertIn(old.stdout.strip(), lines)
         self.assertIn("0 errors", self.tool("doctor").stdout)
 
@@ -99,8 +118,15 @@ class Nodes(TlsCase):
     def test_certificate_is_rotated_under_load_without_a_restart(self):
         load = self.load(self.topic())
         name = "listener.name.ssl.ssl.keystore.location"
-        alter = ["--alter", "--entity-type", "brokers", "--entity-name", "1", "--add-config",
-                 f"{name}={self.certificates.path('node-1.pem')}"]
+        alter = [
+            "--alter",
+            "--entity-type",
+            "brokers",
+            "--entity-name",
+            "1",
+            "--add-config",
+            f"{name}={self.certificates.path('node-1.pem')}",
+        ]
         self.tool("configs", *alter)
         for _ in range(2):
             before = self.shown(1)
@@ -123,8 +149,15 @@ class Nodes(TlsCase):
 
     def test_untrusted_certificates_are_rejected_with_a_clear_error(self):
         def rejected(*words, servers=None, **more):
-            done = run("topics", "--bootstrap-server", servers or self.cluster.bootstrap, "--list", "--command-config",
-                       self.certificates.properties(**more), check=False)
+            done = run(
+                "topics",
+                "--bootstrap-server",
+                servers or self.cluster.bootstrap,
+                "--list",
+                "--command-config",
+                self.certificates.properties(**more),
+                check=False,
+            )
             self.assertEqual(done.returncode, 1, done.stdout)
             for word in words:
                 self.assertIn(word, done.stderr)
@@ -134,8 +167,12 @@ class Nodes(TlsCase):
         rejected("certificate expired", name="old")
         stranger = Certificates(self.certificates.path("stranger"))
         rejected("ssl.truststore", name="admin", ssl_truststore_location=stranger.authority)
-        rejected("password", name="admin", ssl_keystore_location=self.certificates.path("none.p12"),
-                ssl_keystore_type="PKCS12")
+        rejected(
+            "password",
+            name="admin",
+            ssl_keystore_location=self.certificates.path("none.p12"),
+            ssl_keystore_type="PKCS12",
+        )
         self.assertIn("tlsHandshakeFailed", self.log() + self.log(2) + self.log(3))
 
     def test_plaintext_client_on_a_tls_listener_gets_an_error_naming_security_protocol(self):
@@ -155,8 +192,17 @@ class Nodes(TlsCase):
         self.tool("topics", "--create", "--topic", topic, "--partitions", "3", "--replication-factor", "1")
         count, size = 200_000, 1000
         records = ["--topic", topic, "--num-records", str(count)]
-        self.tool("producer-perf-test", *records, "--record-size", str(size), "--throughput", "-1",
-                  "--command-property", "acks=1", timeout=120)
+        self.tool(
+            "producer-perf-test",
+            *records,
+            "--record-size",
+            str(size),
+            "--throughput",
+            "-1",
+            "--command-property",
+            "acks=1",
+            timeout=120,
+        )
         end_offsets = self.tool("get-offsets", "--topic", topic).stdout.split()
         self.assertEqual(sum(int(line.split(":")[-1]) for line in end_offsets), count)
         header, values = self.tool("consumer-perf-test", *records, timeout=120).stdout.splitlines()[-2:]
@@ -231,7 +277,9 @@ class Migration(unittest.TestCase):
             return {
                 "listeners": f"{cluster.nodes[number].properties['listeners']},{secure(number)}",
                 "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
-                "inter.broker.listener.name": "PLAINTEXT", **certificates.node(f"node-{number}")}
+                "inter.broker.listener.name": "PLAINTEXT",
+                **certificates.node(f"node-{number}"),
+            }
 
         old = Load(cluster.bootstrap, "t", 3, "old").start()
         self.addCleanup(old.abandon)
@@ -242,8 +290,7 @@ class Migration(unittest.TestCase):
         new.wait_acknowledged(500)
         roll(lambda _: {"inter.broker.listener.name": "SSL"})
         old.stop()
-        roll(lambda number: {
-            "listeners": f"{secure(number)},CONTROLLER://127.0.0.1:{cluster.controller_port(number)}"})
+        roll(lambda number: {"listeners": f"{secure(number)},CONTROLLER://127.0.0.1:{cluster.controller_port(number)}"})
         new.wait_acknowledged(500, WAIT_LIMIT)
         new.stop()
         self.assertEqual(old.failed + new.failed, [])
@@ -260,7 +307,8 @@ class OneNode(unittest.TestCase):
     def start_fails(self, cluster):
         cluster.format()
         done = subprocess.run(
-            [BINARY, "server-start", cluster.nodes[1].config], capture_output=True, text=True, timeout=30)
+            [BINARY, "server-start", cluster.nodes[1].config], capture_output=True, text=True, timeout=30
+        )
         self.assertEqual(done.returncode, 1)
         return done.stderr
 
@@ -269,8 +317,9 @@ class OneNode(unittest.TestCase):
         with open(certificates.path("old.jks"), "wb") as file:
             file.write(bytes.fromhex("feedfeed00000002"))
         node = cluster.nodes[1]
-        node.write_config(ssl_keystore_type="JKS", ssl_keystore_location=certificates.path("old.jks"),
-                          ssl_keystore_password="secret")
+        node.write_config(
+            ssl_keystore_type="JKS", ssl_keystore_location=certificates.path("old.jks"), ssl_keystore_password="secret"
+        )
         self.assertIn("truncated or corrupt", self.start_fails(cluster))
         findings = run("doctor", "--config", node.config, check=False).stdout
         self.assertIn("truncated or corrupt", findings)
@@ -290,12 +339,19 @@ class OneNode(unittest.TestCase):
         keys, trusted = certificates.stores("node-1")
         node = cluster.nodes[1]
         inside, outside = cluster.port(1), cluster.port(1) + 50
-        node.write_config(**{
-            "listeners": node.properties["listeners"] + f",OUTSIDE://127.0.0.1:{outside}",
-            "listener.security.protocol.map": "SSL:SSL,CONTROLLER:SSL,OUTSIDE:SSL",
-            "ssl.keystore.type": "JKS", "ssl.keystore.location": keys, "ssl.keystore.password": "secret",
-            "ssl.truststore.type": "JKS", "ssl.truststore.location": trusted, "ssl.truststore.password": "secret",
-            "listener.name.outside.ssl.client.auth": "none"})
+        node.write_config(
+            **{
+                "listeners": node.properties["listeners"] + f",OUTSIDE://127.0.0.1:{outside}",
+                "listener.security.protocol.map": "SSL:SSL,CONTROLLER:SSL,OUTSIDE:SSL",
+                "ssl.keystore.type": "JKS",
+                "ssl.keystore.location": keys,
+                "ssl.keystore.password": "secret",
+                "ssl.truststore.type": "JKS",
+                "ssl.truststore.location": trusted,
+                "ssl.truststore.password": "secret",
+                "listener.name.outside.ssl.client.auth": "none",
+            }
+        )
         cluster.start()
         nobody = certificates.properties()
         list_from = ["topics", "--list", "--command-config", nobody, "--bootstrap-server"]

@@ -31,7 +31,9 @@ class LossyProxy:
                 broker = self.listener.accept()[0]
                 controller, is_doomed = socket.create_connection(("127.0.0.1", self.target)), threading.Event()
                 for source, destination in (broker, controller), (controller, broker):
-                    threading.Thread(target=self.copy, args=(source, destination, source is broker, is_doomed), daemon=True).start()
+                    threading.Thread(
+                        target=self.copy, args=(source, destination, source is broker, is_doomed), daemon=True
+                    ).start()
 
     def copy(self, source, destination, is_request, is_doomed):
         with source, contextlib.suppress(OSError):
@@ -60,10 +62,15 @@ class TokenRetries(unittest.TestCase):
         proxy = LossyProxy(cluster.port_base + 50, cluster.controller_port(1))
         self.addCleanup(proxy.close)
         address = f"127.0.0.1:{cluster.port_base + 50}"
-        cluster.nodes[1].write_config(controller_quorum_voters=f"1@{address}",
-                                      advertised_listeners=f"SASL://127.0.0.1:{cluster.port(1)},CONTROLLER://{address}")
-        cluster.nodes[2].write_config(controller_quorum_voters=f"1@{address}", process_roles="broker",
-                                      listeners=f"SASL://127.0.0.1:{cluster.port(2)}")
+        cluster.nodes[1].write_config(
+            controller_quorum_voters=f"1@{address}",
+            advertised_listeners=f"SASL://127.0.0.1:{cluster.port(1)},CONTROLLER://{address}",
+        )
+        cluster.nodes[2].write_config(
+            controller_quorum_voters=f"1@{address}",
+            process_roles="broker",
+            listeners=f"SASL://127.0.0.1:{cluster.port(2)}",
+        )
         cluster.start(120)
         self.connection = self.enterContext(socket.create_connection(("127.0.0.1", cluster.port(2)), LIMIT))
         self.stream = self.enterContext(self.connection.makefile("rb"))

@@ -31,8 +31,11 @@ INVALID_COMMANDS = [
     ("configs", ["--alter", "--topic", "nope", "--add-config", "retention.ms=1"], "'nope' doesn't exist"),
     ("configs", ["--alter", "--topic", "t", "--add-config", "retention.ms=-7"], "Invalid value -7"),
     ("configs", ["--describe", "--broker", "one"], "must be a valid integer broker id, found: one"),
-    ("configs", ["--describe", "--entity-type", "brokers", "--entity-name", "one"],
-     "must be a valid integer broker id, found: one"),
+    (
+        "configs",
+        ["--describe", "--entity-type", "brokers", "--entity-name", "one"],
+        "must be a valid integer broker id, found: one",
+    ),
     ("configs", ["--describe", "--broker", "9"], "Broker 9 is not running"),
     ("configs", ["--alter", "--broker-logger", "1", "--add-config", "network=LOUD"], "LOUD"),
     ("configs", ["--alter", "--broker-logger", "1", "--add-config", "nope=INFO"], "Logger nope does not exist"),
@@ -51,8 +54,11 @@ INVALID_COMMANDS = [
     ("console-consumer", ["--topic", "a b", "--group", "g"], "INVALID_TOPIC_EXCEPTION"),
     ("console-consumer", ["--topic", "nope", "--group", "g"], "Topic 'nope' does not exist"),
     ("console-producer", ["--topic", "nope"], "Topic 'nope' does not exist"),
-    ("producer-perf-test", ["--topic", "nope", "--num-records", "1", "--record-size", "1", "--throughput", "-1"],
-     "Topic 'nope' does not exist"),
+    (
+        "producer-perf-test",
+        ["--topic", "nope", "--num-records", "1", "--record-size", "1", "--throughput", "-1"],
+        "Topic 'nope' does not exist",
+    ),
     ("verifiable-producer", ["--topic", "nope", "--max-messages", "2"], "Topic 'nope' does not exist"),
     ("verifiable-consumer", ["--topic", "nope", "--group-id", "g"], "Topic 'nope' does not exist"),
     ("console-consumer", ["--topic", "t", "--formatter", "com.example.Pretty"], "Unknown formatter com.example.Pretty"),
@@ -66,10 +72,16 @@ INVALID_COMMANDS = [
     ("leader-election", ["--election-type", "preferred", "--topic", "nope", "--partition", "0"], "nope-0"),
     ("consumer-groups", ["--describe", "--group", "nope"], "'nope' does not exist"),
     ("consumer-groups", ["--delete", "--group", "nope"], "group id does not exist"),
-    ("consumer-groups", ["--group", "g", "--topic", "nope", "--reset-offsets", "--to-earliest", "--execute"],
-     "do not exist"),
-    ("producer-perf-test", ["--topic", "t", "--num-records", "3", "--record-size", "2000000", "--throughput", "-1"],
-     "exceeds max.request.size"),
+    (
+        "consumer-groups",
+        ["--group", "g", "--topic", "nope", "--reset-offsets", "--to-earliest", "--execute"],
+        "do not exist",
+    ),
+    (
+        "producer-perf-test",
+        ["--topic", "t", "--num-records", "3", "--record-size", "2000000", "--throughput", "-1"],
+        "exceeds max.request.size",
+    ),
     ("consumer-perf-test", ["--topic", "nope", "--num-records", "1"], "Topic 'nope' does not exist"),
     ("log-dirs", ["--describe", "--broker-list", "9"], "do not exist"),
     ("reassign-partitions", ["--execute", "--reassignment-json-file", "NO-TOPIC"], "nope"),
@@ -79,8 +91,11 @@ INVALID_COMMANDS = [
     ("delete-records", ["--offset-json-file", "BEYOND"], "OFFSET_OUT_OF_RANGE"),
     ("delete-records", ["--offset-json-file", "NO-TOPIC"], "does not host this topic-partition"),
     ("cluster", ["unregister", "--id", "9"], "not currently registered"),
-    ("e2e-latency", ["--topic", "a b", "--num-records", "1", "--producer-acks", "1", "--record-size", "1"],
-     "INVALID_TOPIC_EXCEPTION"),
+    (
+        "e2e-latency",
+        ["--topic", "a b", "--num-records", "1", "--producer-acks", "1", "--record-size", "1"],
+        "INVALID_TOPIC_EXCEPTION",
+    ),
     ("verify", ["--topic", "nope"], "'nope' does not exist"),
 ]
 PLANS = {"NO-TOPIC": ("nope", [1]), "TWICE": ("t", [1, 1]), "NO-BROKER": ("t", [9])}
@@ -95,11 +110,12 @@ class ToolErrors(unittest.TestCase):
         cls.cluster.start()
         cls.cluster.create_topic("t")
         files = {
-            name: json.dumps({"version": 1, "partitions": [
-                {"topic": topic, "partition": 0, "replicas": replicas, "offset": 0}]})
-            for name, (topic, replicas) in PLANS.items()}
-        files["BEYOND"] = json.dumps(
-            {"version": 1, "partitions": [{"topic": "t", "partition": 0, "offset": 99}]})
+            name: json.dumps(
+                {"version": 1, "partitions": [{"topic": topic, "partition": 0, "replicas": replicas, "offset": 0}]}
+            )
+            for name, (topic, replicas) in PLANS.items()
+        }
+        files["BEYOND"] = json.dumps({"version": 1, "partitions": [{"topic": "t", "partition": 0, "offset": 99}]})
         files["NO-JSON"] = "{"
         cls.files = {}
         for name, content in files.items():
@@ -113,15 +129,24 @@ class ToolErrors(unittest.TestCase):
     @classmethod
     def tool(cls, name, words, check=False):
         words = [cls.files.get(word, word) for word in words]
-        return run(name, *words, "--bootstrap-server", cls.cluster.bootstrap, check=check, timeout=LIMIT,
-                   input="a line\n")
+        return run(
+            name, *words, "--bootstrap-server", cls.cluster.bootstrap, check=check, timeout=LIMIT, input="a line\n"
+        )
 
     def state(self):
         # Remove the features epoch, which is the metadata offset and keeps advancing.
-        return [re.sub(r"Epoch: \d+", "", self.tool(name, words, check=True).stdout) for name, words in (
-            ("topics", ["--describe"]), ("configs", ["--describe", "--entity-type", "topics"]),
-            ("configs", ["--describe", "--broker", "1"]), ("features", ["describe"]),
-            ("get-offsets", []), ("consumer-groups", ["--list"]), ("cluster", ["list-endpoints"]))]
+        return [
+            re.sub(r"Epoch: \d+", "", self.tool(name, words, check=True).stdout)
+            for name, words in (
+                ("topics", ["--describe"]),
+                ("configs", ["--describe", "--entity-type", "topics"]),
+                ("configs", ["--describe", "--broker", "1"]),
+                ("features", ["describe"]),
+                ("get-offsets", []),
+                ("consumer-groups", ["--list"]),
+                ("cluster", ["list-endpoints"]),
+            )
+        ]
 
     def test_tools_reject_unknown_names_and_invalid_values_without_changing_the_cluster(self):
         before = self.state()

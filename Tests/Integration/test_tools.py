@@ -43,8 +43,11 @@ class OnACluster(unittest.TestCase):
 
     def started(self, *arguments):
         process = subprocess.Popen(
-            [BINARY, *arguments, "--bootstrap-server", self.cluster.bootstrap], text=True,
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            [BINARY, *arguments, "--bootstrap-server", self.cluster.bootstrap],
+            text=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+        )
         self.addCleanup(process.stderr.close)
         self.addCleanup(process.stdout.close)
         self.addCleanup(process.wait)
@@ -62,8 +65,20 @@ class OnACluster(unittest.TestCase):
 
     def produce_seconds(self, topic, client):
         began = time.monotonic()
-        self.tool("producer-perf-test", "--topic", topic, "--num-records", "600", "--record-size", "1000",
-                  "--throughput", "-1", "--command-property", f"client.id={client}", check=True)
+        self.tool(
+            "producer-perf-test",
+            "--topic",
+            topic,
+            "--num-records",
+            "600",
+            "--record-size",
+            "1000",
+            "--throughput",
+            "-1",
+            "--command-property",
+            f"client.id={client}",
+            check=True,
+        )
         return time.monotonic() - began
 
     def test_client_quota_throttles_only_the_matching_client_id(self):
@@ -72,15 +87,33 @@ class OnACluster(unittest.TestCase):
         self.tool("configs", "--alter", "--client", "slow", "--add-config", limits, check=True)
         self.assertEqual(
             self.tool("configs", "--describe", "--entity-type", "clients", check=True).stdout,
-            "Quota configs for client-id 'slow' are consumer_byte_rate=200000.0, producer_byte_rate=200000.0\n")
+            "Quota configs for client-id 'slow' are consumer_byte_rate=200000.0, producer_byte_rate=200000.0\n",
+        )
         self.assertGreater(self.produce_seconds(topic, "slow"), 1.8)
         self.assertLess(self.produce_seconds(topic, "fast"), 1.8)
         began = time.monotonic()
-        self.tool("consumer-perf-test", "--topic", topic, "--num-records", "1200", "--fetch-size", "100000",
-                  "--command-property", "client.id=slow", check=True)
+        self.tool(
+            "consumer-perf-test",
+            "--topic",
+            topic,
+            "--num-records",
+            "1200",
+            "--fetch-size",
+            "100000",
+            "--command-property",
+            "client.id=slow",
+            check=True,
+        )
         self.assertGreater(time.monotonic() - began, 4)
-        self.tool("configs", "--alter", "--client", "slow", "--delete-config",
-                  "producer_byte_rate,consumer_byte_rate", check=True)
+        self.tool(
+            "configs",
+            "--alter",
+            "--client",
+            "slow",
+            "--delete-config",
+            "producer_byte_rate,consumer_byte_rate",
+            check=True,
+        )
         self.assertEqual(self.tool("configs", "--describe", "--client", "slow", check=True).stdout, "")
         self.assertLess(self.produce_seconds(topic, "slow"), 1.8)
 
@@ -93,17 +126,23 @@ class OnACluster(unittest.TestCase):
         self.assertEqual(done.stdout, "Completed updating config for user ann.\n")
         alter("--user", "ann", "--add-config", "producer_byte_rate=1000000")
         alter("--user", "ben", "--add-config", "SCRAM-SHA-256=[password=x]")
-        ann = "SCRAM credential configs for user-principal 'ann' are " \
-              "SCRAM-SHA-256=iterations=8192, SCRAM-SHA-512=iterations=4096\n"
+        ann = (
+            "SCRAM credential configs for user-principal 'ann' are "
+            "SCRAM-SHA-256=iterations=8192, SCRAM-SHA-512=iterations=4096\n"
+        )
         self.assertEqual(
             self.tool("configs", "--describe", "--entity-type", "users", check=True).stdout,
-            "Quota configs for user-principal 'ann' are producer_byte_rate=1000000.0\n" + ann
-            + "SCRAM credential configs for user-principal 'ben' are SCRAM-SHA-256=iterations=4096\n")
-        for words in (["--user", "ann", "--add-config", "SCRAM-SHA-256=[password=x],producer_byte_rate=1"],
-                      ["--user", "ann", "--add-config", "SCRAM-SHA-256=[iterations=1,password=x]"],
-                      ["--user", "cy", "--delete-config", "SCRAM-SHA-256"],
-                      ["--user-defaults", "--add-config", "SCRAM-SHA-256=[password=x]"],
-                      ["--client", "c", "--add-config", "SCRAM-SHA-256=[password=x]"]):
+            "Quota configs for user-principal 'ann' are producer_byte_rate=1000000.0\n"
+            + ann
+            + "SCRAM credential configs for user-principal 'ben' are SCRAM-SHA-256=iterations=4096\n",
+        )
+        for words in (
+            ["--user", "ann", "--add-config", "SCRAM-SHA-256=[password=x],producer_byte_rate=1"],
+            ["--user", "ann", "--add-config", "SCRAM-SHA-256=[iterations=1,password=x]"],
+            ["--user", "cy", "--delete-config", "SCRAM-SHA-256"],
+            ["--user-defaults", "--add-config", "SCRAM-SHA-256=[password=x]"],
+            ["--client", "c", "--add-config", "SCRAM-SHA-256=[password=x]"],
+        ):
             with self.subTest(words):
                 rejected = alter(*words, check=False)
                 self.assertEqual((rejected.returncode, rejected.stdout), (1, ""))
@@ -112,15 +151,19 @@ class OnACluster(unittest.TestCase):
         alter("--user", "ben", "--delete-config", "SCRAM-SHA-256")
         self.assertEqual(
             self.tool("configs", "--describe", "--entity-type", "users", check=True).stdout,
-            "SCRAM credential configs for user-principal 'ann' are SCRAM-SHA-256=iterations=8192\n")
+            "SCRAM credential configs for user-principal 'ann' are SCRAM-SHA-256=iterations=8192\n",
+        )
 
     def test_configs_tool_accepts_a_misspelled_broker_setting_with_a_warning(self):
         alter = "configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--broker-defaults"
         for change in ("--add-config", "log.retenion.ms=1,num.io.threads=8"), ("--delete-config", "log.retenion.ms"):
             done = run(*alter, *change)
             self.assertEqual(done.stdout, "Completed updating default config for brokers in the cluster.\n")
-            self.assertEqual(done.stderr, "warning: log.retenion.ms is not a known broker setting, so Martlet ignores "
-                                          "it (did you mean log.retention.ms?).\n")
+            self.assertEqual(
+                done.stderr,
+                "warning: log.retenion.ms is not a known broker setting, so Martlet ignores "
+                "it (did you mean log.retention.ms?).\n",
+            )
         self.assertEqual(run(*alter, "--delete-config", "num.io.threads").stderr, "")
 
     def test_connection_creation_rate_quota_limits_connections_per_ip(self):
@@ -140,14 +183,38 @@ class OnACluster(unittest.TestCase):
 
     def test_producer_perf_test_writes_records_in_transactions(self):
         topic = self.topic(2)
-        output = self.tool("producer-perf-test", "--topic", topic, "--num-records", "900", "--record-size", "10",
-                         "--throughput", "600", "--transactional-id", topic, "--transaction-duration-ms", "300",
-                         check=True).stdout
+        output = self.tool(
+            "producer-perf-test",
+            "--topic",
+            topic,
+            "--num-records",
+            "900",
+            "--record-size",
+            "10",
+            "--throughput",
+            "600",
+            "--transactional-id",
+            topic,
+            "--transaction-duration-ms",
+            "300",
+            check=True,
+        ).stdout
         self.assertIn("900 records sent", output)
         described = self.tool("transactions", "describe", "--transactional-id", topic, check=True).stdout
         self.assertIn("CompleteCommit", described)
-        read = self.tool("console-consumer", "--topic", topic, "--from-beginning", "--isolation-level",
-                         "read_committed", "--max-messages", "900", "--timeout-ms", "20000", check=True).stdout
+        read = self.tool(
+            "console-consumer",
+            "--topic",
+            topic,
+            "--from-beginning",
+            "--isolation-level",
+            "read_committed",
+            "--max-messages",
+            "900",
+            "--timeout-ms",
+            "20000",
+            check=True,
+        ).stdout
         self.assertEqual(len(read.splitlines()), 900)
         # Each commit writes a marker to every partition in the transaction.
         ends = self.tool("get-offsets", "--topic", topic, check=True).stdout
@@ -156,29 +223,37 @@ class OnACluster(unittest.TestCase):
         rejected = self.tool("transactions", "forceTerminateTransaction", "--transactionalId", "nope", check=False)
         self.assertEqual(
             (rejected.returncode, rejected.stderr),
-            (1, "Failed to force terminate transactionalId `nope`: TRANSACTIONAL_ID_NOT_FOUND\n"))
+            (1, "Failed to force terminate transactionalId `nope`: TRANSACTIONAL_ID_NOT_FOUND\n"),
+        )
 
     # Verifiable clients
 
     def test_verifiable_producer_reports_every_acknowledged_record(self):
         topic = self.topic(2)
-        reported = events(self.tool(
-            "verifiable-producer", "--topic", topic, "--max-messages", "300", "--value-prefix", "7",
-            "--repeating-keys", "5").stdout)
+        reported = events(
+            self.tool(
+                "verifiable-producer",
+                "--topic",
+                topic,
+                "--max-messages",
+                "300",
+                "--value-prefix",
+                "7",
+                "--repeating-keys",
+                "5",
+            ).stdout
+        )
         self.assertEqual(reported[0]["name"], "startup_complete")
         self.assertEqual([event["name"] for event in reported[-2:]], ["shutdown_complete", "tool_data"])
         sent = reported[1:-2]
         self.assertEqual({event["name"] for event in sent}, {"producer_send_success"})
-        self.assertEqual(
-            sorted(event["value"] for event in sent), sorted(f"7.{n}" for n in range(300)))
+        self.assertEqual(sorted(event["value"] for event in sent), sorted(f"7.{n}" for n in range(300)))
         self.assertEqual({event["key"] for event in sent}, set("01234"))
         total = reported[-1]
-        self.assertEqual(
-            (total["sent"], total["acked"], total["target_throughput"]), (300, 300, -1))
+        self.assertEqual((total["sent"], total["acked"], total["target_throughput"]), (300, 300, -1))
 
     def test_verifiable_producer_flushes_and_exits_cleanly_on_sigterm(self):
-        process = self.started(
-            "verifiable-producer", "--topic", self.topic(), "--throughput", "200")
+        process = self.started("verifiable-producer", "--topic", self.topic(), "--throughput", "200")
         for _ in range(5):
             self.next_event(process, "producer_send_success")
         process.send_signal(signal.SIGTERM)
@@ -192,22 +267,32 @@ class OnACluster(unittest.TestCase):
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "100")
         for protocol in "classic", "consumer":
             with self.subTest(protocol=protocol):
-                reported = events(self.tool(
-                    "verifiable-consumer", "--topic", topic, "--group-id", f"{topic}-{protocol}",
-                    "--group-protocol", protocol, "--max-messages", "100", "--verbose").stdout)
+                reported = events(
+                    self.tool(
+                        "verifiable-consumer",
+                        "--topic",
+                        topic,
+                        "--group-id",
+                        f"{topic}-{protocol}",
+                        "--group-protocol",
+                        protocol,
+                        "--max-messages",
+                        "100",
+                        "--verbose",
+                    ).stdout
+                )
                 names = [event["name"] for event in reported]
                 self.assertEqual((names[0], names[-1]), ("startup_complete", "shutdown_complete"))
                 self.assertEqual(
-                    reported[names.index("partitions_assigned")]["partitions"],
-                    [{"topic": topic, "partition": 0}])
+                    reported[names.index("partitions_assigned")]["partitions"], [{"topic": topic, "partition": 0}]
+                )
                 records = [event for event in reported if event["name"] == "record_data"]
                 self.assertEqual([event["value"] for event in records], [str(n) for n in range(100)])
                 consumed = [event for event in reported if event["name"] == "records_consumed"]
                 self.assertEqual(sum(event["count"] for event in consumed), 100)
                 commits = [event for event in reported if event["name"] == "offsets_committed"]
                 self.assertTrue(all(event["success"] for event in commits))
-                self.assertEqual(
-                    commits[-1]["offsets"], [{"topic": topic, "partition": 0, "offset": 100}])
+                self.assertEqual(commits[-1]["offsets"], [{"topic": topic, "partition": 0, "offset": 100}])
 
     def left(self, group):
         """Returns whether the group has no active members."""
@@ -230,8 +315,7 @@ class OnACluster(unittest.TestCase):
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "1")
         for turn in range(5):
             group = f"{topic}-{turn}"
-            process = self.started(
-                "console-consumer", "--topic", topic, "--group", group, "--from-beginning")
+            process = self.started("console-consumer", "--topic", topic, "--group", group, "--from-beginning")
             self.assertEqual(process.stdout.readline(), "0\n")
             process.send_signal(signal.SIGINT)
             self.assertEqual(process.wait(LIMIT), 130)
@@ -242,22 +326,44 @@ class OnACluster(unittest.TestCase):
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "12")
         printed = [
             self.tool(
-                "console-consumer", "--topic", topic, "--group", topic, "--from-beginning",
-                "--max-messages", "3").stdout.split() for _ in range(2)]
+                "console-consumer", "--topic", topic, "--group", topic, "--from-beginning", "--max-messages", "3"
+            ).stdout.split()
+            for _ in range(2)
+        ]
         self.assertEqual(printed, [["0", "1", "2"], ["3", "4", "5"]])
         for first in 6, 9:
-            reported = events(self.tool(
-                "verifiable-consumer", "--topic", topic, "--group-id", topic, "--enable-autocommit",
-                "--verbose", "--max-messages", "3").stdout)
+            reported = events(
+                self.tool(
+                    "verifiable-consumer",
+                    "--topic",
+                    topic,
+                    "--group-id",
+                    topic,
+                    "--enable-autocommit",
+                    "--verbose",
+                    "--max-messages",
+                    "3",
+                ).stdout
+            )
             self.assertEqual(
                 [event["value"] for event in reported if event["name"] == "record_data"],
-                [str(first + index) for index in range(3)])
+                [str(first + index) for index in range(3)],
+            )
 
     def test_console_consumer_with_a_pattern_reads_topics_created_later(self):
         name = self.id().split(".")[-1]
         process = self.started(
-            "console-consumer", "--include", f"{name}.*", "--from-beginning", "--timeout-ms", "-1",
-            "--command-property", "metadata.max.age.ms=100", "--max-messages", "2")
+            "console-consumer",
+            "--include",
+            f"{name}.*",
+            "--from-beginning",
+            "--timeout-ms",
+            "-1",
+            "--command-property",
+            "metadata.max.age.ms=100",
+            "--max-messages",
+            "2",
+        )
         for topic in name, f"{name}-2":
             self.cluster.create_topic(topic)
             self.tool("console-producer", "--topic", topic, input=f"{topic}\n", check=True)
@@ -267,8 +373,14 @@ class OnACluster(unittest.TestCase):
     def test_console_producer_sends_the_lines_before_an_invalid_line(self):
         topic = self.topic()
         done = self.tool(
-            "console-producer", "--topic", topic, "--reader-property", "parse.key=true", check=False,
-            input="a\t1\nb\t2\nbad\nc\t3\n")
+            "console-producer",
+            "--topic",
+            topic,
+            "--reader-property",
+            "parse.key=true",
+            check=False,
+            input="a\t1\nb\t2\nbad\nc\t3\n",
+        )
         self.assertEqual(done.returncode, 1)
         self.assertIn("line number 3", done.stderr)
         self.assertEqual(self.tool("get-offsets", "--topic", topic).stdout, f"{topic}:0:2\n")
@@ -277,8 +389,18 @@ class OnACluster(unittest.TestCase):
         topic = self.topic()
         intake, typing = os.pipe()
         process = subprocess.Popen(
-            [BINARY, "console-producer", "--bootstrap-server", self.cluster.bootstrap, "--topic", topic,
-             "--timeout", "600000"], stdin=intake)
+            [
+                BINARY,
+                "console-producer",
+                "--bootstrap-server",
+                self.cluster.bootstrap,
+                "--topic",
+                topic,
+                "--timeout",
+                "600000",
+            ],
+            stdin=intake,
+        )
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         self.addCleanup(os.close, typing)
@@ -296,21 +418,39 @@ class OnACluster(unittest.TestCase):
     def test_console_consumer_exits_when_its_output_pipe_closes(self):
         topic = self.topic()
         self.tool("console-producer", "--topic", topic, input="1\n2\n3\n4\n", check=True)
-        command = f"{BINARY} console-consumer --bootstrap-server {self.cluster.bootstrap} --topic {topic} --from-beginning"
-        done = subprocess.run(
-            ["bash", "-c", f"{command} | head -n 2"], capture_output=True, text=True, timeout=LIMIT)
+        command = (
+            f"{BINARY} console-consumer --bootstrap-server {self.cluster.bootstrap} --topic {topic} --from-beginning"
+        )
+        done = subprocess.run(["bash", "-c", f"{command} | head -n 2"], capture_output=True, text=True, timeout=LIMIT)
         self.assertEqual(done.stdout, "1\n2\n")
 
     def test_e2e_latency_tool_reports_latency(self):
         topic = self.topic(2)
         for name in "e2e-latency", "end-to-end-latency":
             output = self.tool(
-                name, "--topic", topic, "--num-records", "20", "--producer-acks", "all",
-                "--record-size", "10", "--record-key-size", "4", "--num-headers", "2",
-                "--record-header-key-size", "3", "--record-header-size", "-1").stdout
+                name,
+                "--topic",
+                topic,
+                "--num-records",
+                "20",
+                "--producer-acks",
+                "all",
+                "--record-size",
+                "10",
+                "--record-key-size",
+                "4",
+                "--num-headers",
+                "2",
+                "--record-header-key-size",
+                "3",
+                "--record-header-size",
+                "-1",
+            ).stdout
             self.assertRegex(
-                output, r"\A0\t[\d.]+\nAvg latency: \d+\.\d{4} ms\n"
-                r"Percentiles: 50th = \d+, 99th = \d+, 99.9th = \d+\n\Z")
+                output,
+                r"\A0\t[\d.]+\nAvg latency: \d+\.\d{4} ms\n"
+                r"Percentiles: 50th = \d+, 99th = \d+, 99.9th = \d+\n\Z",
+            )
         older = run("e2e-latency", self.cluster.bootstrap, topic + "-made", "5", "1", "10")
         self.assertIn("Will create topic with 1 partition(s)", older.stdout)
         self.assertIn("deprecated", older.stderr)
@@ -322,11 +462,8 @@ class OnACluster(unittest.TestCase):
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "500")
         compacted = topic + "-compacted"
         self.cluster.create_topic(compacted, 1, 3, cleanup_policy="compact")
-        self.tool(
-            "verifiable-producer", "--topic", compacted, "--max-messages", "200",
-            "--repeating-keys", "7")
-        done = self.tool(
-            "verify", "--topics-include", re.escape(topic) + ".*", "--fetch-size", "700")
+        self.tool("verifiable-producer", "--topic", compacted, "--max-messages", "200", "--repeating-keys", "7")
+        done = self.tool("verify", "--topics-include", re.escape(topic) + ".*", "--fetch-size", "700")
         self.assertIn(f"{compacted}-0: replicas", done.stdout)
         self.assertIn("agree on offsets 0 to 199", done.stdout)
         self.assertIn("The replicas of all 4 partitions agree.", done.stdout)
@@ -451,14 +588,12 @@ class NodeDown(unittest.TestCase):
         cluster.start()
         cluster.create_topic("orders", 3, 3)
         cluster.create_topic("alone", 1, 1)
-        well = json.loads(run(
-            "doctor", "--json", "--bootstrap-server", cluster.bootstrap, check=False).stdout)
+        well = json.loads(run("doctor", "--json", "--bootstrap-server", cluster.bootstrap, check=False).stdout)
         self.assertEqual([f["check"] for f in well["findings"] if f["severity"] == "error"], [])
         self.assertEqual(well["examined"], {"brokers": 3, "topics": 2, "partitions": 4})
         away = cluster.nodes[cluster.leader("alone", 0)]
         away.kill()
-        others = ",".join(
-            f"127.0.0.1:{cluster.port(n)}" for n in cluster.nodes if n != away.number)
+        others = ",".join(f"127.0.0.1:{cluster.port(n)}" for n in cluster.nodes if n != away.number)
         wanted = {"fenced-broker", "leaderless", "under-replicated", "quorum-majority"}
         deadline = time.monotonic() + LIMIT
         while True:
@@ -484,8 +619,14 @@ class NodeDown(unittest.TestCase):
         deadline = time.monotonic() + LIMIT
         while True:
             done = run(
-                "doctor", "--json", "--bootstrap-server", f"127.0.0.1:{cluster.port(left)}",
-                "--timeout-ms", "3000", check=False)
+                "doctor",
+                "--json",
+                "--bootstrap-server",
+                f"127.0.0.1:{cluster.port(left)}",
+                "--timeout-ms",
+                "3000",
+                check=False,
+            )
             found = {f["check"]: f for f in json.loads(done.stdout or '{"findings": []}')["findings"]}
             if "quorum-majority" in found and "has no leader" in found["quorum-majority"]["what"]:
                 break
@@ -531,8 +672,7 @@ CLUSTER_TOOLS = {
     "client-metrics": ["--list"],
     "acls": ["--list"],
     "delegation-tokens": ["--describe"],
-    "producer-perf-test": [
-        "--topic", "t", "--num-records", "1", "--throughput", "-1", "--record-size", "1"],
+    "producer-perf-test": ["--topic", "t", "--num-records", "1", "--throughput", "-1", "--record-size", "1"],
     "consumer-perf-test": ["--topic", "t", "--num-records", "1"],
     "log-dirs": ["--describe"],
     "reassign-partitions": ["--list"],
@@ -540,8 +680,7 @@ CLUSTER_TOOLS = {
     "cluster": ["cluster-id"],
     "verifiable-producer": ["--topic", "t", "--max-messages", "1"],
     "verifiable-consumer": ["--topic", "t", "--group-id", "g", "--max-messages", "1"],
-    "e2e-latency": [
-        "--topic", "t", "--num-records", "1", "--producer-acks", "1", "--record-size", "1"],
+    "e2e-latency": ["--topic", "t", "--num-records", "1", "--producer-acks", "1", "--record-size", "1"],
     "transactions": ["list"],
     "verify": [],
     "doctor": [],
@@ -551,10 +690,27 @@ CLUSTER_TOOLS = {
 }
 # The tools that need no cluster connection, and the commands that start a server.
 OFFLINE_TOOLS = {
-    "dump-log", "jmx", "metadata-shell", "server-stop", "storage", "up", "container-start", "reference", "server-start",
-    "schemas", "schema-registry-start", "set-aside",
-    "connect", "connect-standalone", "connect-distributed", "connect-internal-topics", "connect-mirror-maker",
-    "console", "version", "help"}
+    "dump-log",
+    "jmx",
+    "metadata-shell",
+    "server-stop",
+    "storage",
+    "up",
+    "container-start",
+    "reference",
+    "server-start",
+    "schemas",
+    "schema-registry-start",
+    "set-aside",
+    "connect",
+    "connect-standalone",
+    "connect-distributed",
+    "connect-internal-topics",
+    "connect-mirror-maker",
+    "console",
+    "version",
+    "help",
+}
 # Contradictory or invalid arguments for each tool.
 WRONG = {
     "topics": ["--list", "--create"],
@@ -593,8 +749,7 @@ WRONG = {
     "cluster": ["unregister"],
     "verifiable-producer": ["--topic", "t", "--acks", "2"],
     "verifiable-consumer": ["--topic", "t", "--group-id", "g", "--group-remote-assignor", "range"],
-    "e2e-latency": [
-        "--topic", "t", "--num-records", "1", "--producer-acks", "0", "--record-size", "1"],
+    "e2e-latency": ["--topic", "t", "--num-records", "1", "--producer-acks", "0", "--record-size", "1"],
     "transactions": ["describe"],
     "verify": ["--topic", "t", "--topics-include", "u"],
     "doctor": ["--config", "f"],
@@ -626,8 +781,9 @@ class ServerStop(unittest.TestCase):
         # Use a unique node ID, so that `server-stop` does not stop the nodes of other tests.
         node = cluster.nodes[1]
         identity = 1_000_000 + PORT_BASE
-        node.write_config(node_id=identity, controller_quorum_voters=(
-            f"{identity}@127.0.0.1:{cluster.controller_port(1)}"))
+        node.write_config(
+            node_id=identity, controller_quorum_voters=(f"{identity}@127.0.0.1:{cluster.controller_port(1)}")
+        )
         cluster.start()
         nobody = run("server-stop", "--node-id", str(identity + 1), check=False)
         self.assertEqual(nobody.returncode, 1)
@@ -647,29 +803,36 @@ class Installed(unittest.TestCase):
         own = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
         subprocess.run(
             ["make", "--silent", "install-files", f"INSTALLED={BINARY}", f"PREFIX={cls.prefix}"],
-            cwd=ROOT, env=own, check=True, timeout=LIMIT, capture_output=True)
+            cwd=ROOT,
+            env=own,
+            check=True,
+            timeout=LIMIT,
+            capture_output=True,
+        )
 
     def path(self, *names):
         return os.path.join(self.prefix, *names)
 
     def test_install_provides_the_tools_under_kafka_script_names(self):
         names = set(os.listdir(self.path("bin")))
-        self.assertLessEqual(
-            {"martlet", "kafka-topics.sh", "kafka-e2e-latency.sh", "kafka-server-start.sh"}, names)
+        self.assertLessEqual({"martlet", "kafka-topics.sh", "kafka-e2e-latency.sh", "kafka-server-start.sh"}, names)
         self.assertNotIn("kafka-doctor.sh", names)
         done = subprocess.run(
-            [self.path("bin", "kafka-storage.sh"), "random-uuid"], capture_output=True, text=True,
-            timeout=LIMIT)
+            [self.path("bin", "kafka-storage.sh"), "random-uuid"], capture_output=True, text=True, timeout=LIMIT
+        )
         self.assertEqual((done.returncode, len(done.stdout.strip())), (0, 22))
 
     def completed(self, *words):
         script = (
-            'source "$1"; shift; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _martlet; '
-            'printf "%s\\n" "${COMPREPLY[@]}"')
+            'source "$1"; shift; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _martlet; printf "%s\\n" "${COMPREPLY[@]}"'
+        )
         done = subprocess.run(
-            ["bash", "-c", script, "bash",
-             self.path("share", "bash-completion", "completions", "martlet"), *words],
-            capture_output=True, text=True, timeout=LIMIT, cwd=self.prefix)
+            ["bash", "-c", script, "bash", self.path("share", "bash-completion", "completions", "martlet"), *words],
+            capture_output=True,
+            text=True,
+            timeout=LIMIT,
+            cwd=self.prefix,
+        )
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         return done.stdout.split()
 
@@ -702,14 +865,18 @@ class MetadataShell(unittest.TestCase):
             file.write(
                 "process.roles=broker,controller\nnode.id=1\ncontroller.listener.names=CONTROLLER\n"
                 "listeners=PLAINTEXT://:9092,CONTROLLER://:9093\n"
-                f"controller.quorum.voters=1@localhost:9093\nlog.dirs={data}\n")
+                f"controller.quorum.voters=1@localhost:9093\nlog.dirs={data}\n"
+            )
         run("storage", "format", "-t", run("storage", "random-uuid").stdout.strip(), "-c", config)
         cls.snapshot = os.path.join(data, "bootstrap.checkpoint")
 
     def test_metadata_shell_runs_commands_from_standard_input(self):
         done = run(
-            "metadata-shell", "--snapshot", self.snapshot,
-            input="cd /image/features\nls\ncat metadata.version\nexit\nls /\n")
+            "metadata-shell",
+            "--snapshot",
+            self.snapshot,
+            input="cd /image/features\nls\ncat metadata.version\nexit\nls /\n",
+        )
         self.assertIn("metadata.version\n", done.stdout)
         self.assertIn("30 (4.3-IV0)\n", done.stdout)
         self.assertNotIn("local", done.stdout)
@@ -735,8 +902,13 @@ class MetadataShell(unittest.TestCase):
         self.addCleanup(os.close, ours)
         # On a dumb terminal, libedit redraws the whole line instead of moving the cursor.
         process = subprocess.Popen(
-            [BINARY, "metadata-shell", "--snapshot", self.snapshot], stdin=theirs, stdout=theirs,
-            stderr=theirs, start_new_session=True, env={**os.environ, "TERM": "dumb"})
+            [BINARY, "metadata-shell", "--snapshot", self.snapshot],
+            stdin=theirs,
+            stdout=theirs,
+            stderr=theirs,
+            start_new_session=True,
+            env={**os.environ, "TERM": "dumb"},
+        )
         os.close(theirs)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
@@ -774,18 +946,18 @@ class WithoutACluster(unittest.TestCase):
         output = run("help").stdout
         names = set(re.findall(r"^  ([a-z][a-z0-9-]*) +\S", output, re.MULTILINE))
         self.assertEqual(names, set(CLUSTER_TOOLS) | OFFLINE_TOOLS)
-        self.assertEqual(set(WRONG), (set(CLUSTER_TOOLS) | OFFLINE_TOOLS) - {
-            "container-start", "version", "help"})
+        self.assertEqual(set(WRONG), (set(CLUSTER_TOOLS) | OFFLINE_TOOLS) - {"container-start", "version", "help"})
 
     def all(self, table, server):
         """Runs every command in `table`, four at a time. Returns (name, completed process, seconds) for each."""
+
         def one(item):
             name, words = item
             words = [self.offsets if word == "OFFSETS" else word for word in words]
             start = time.monotonic()
             done = subprocess.run(
-                [BINARY, name, *words, *server], capture_output=True, text=True, timeout=LIMIT,
-                stdin=subprocess.DEVNULL)
+                [BINARY, name, *words, *server], capture_output=True, text=True, timeout=LIMIT, stdin=subprocess.DEVNULL
+            )
             return name, done, time.monotonic() - start
 
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
@@ -793,7 +965,8 @@ class WithoutACluster(unittest.TestCase):
 
     def check_errors(self, server, sentence):
         for name, done, seconds in self.all(
-                CLUSTER_TOOLS, ["--bootstrap-server", server, "--command-config", self.timeout_config]):
+            CLUSTER_TOOLS, ["--bootstrap-server", server, "--command-config", self.timeout_config]
+        ):
             with self.subTest(tool=name):
                 self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
                 self.assertEqual(done.stdout, "")
@@ -822,7 +995,7 @@ class WithoutACluster(unittest.TestCase):
         offline_tools = {name: words for name, words in WRONG.items() if name not in CLUSTER_TOOLS}
         unknown = {name: ["--no-such-flag"] for name in WRONG}
         for table, server in (cluster_tools, nobody), (offline_tools, []), (unknown, []):
-            for name, done, seconds in self.all(table, server):
+            for name, done, _seconds in self.all(table, server):
                 with self.subTest(tool=name, words=table[name]):
                     self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
                     self.assertEqual(done.stdout, "")
@@ -833,9 +1006,11 @@ class WithoutACluster(unittest.TestCase):
         directory = os.path.dirname(self.offsets)
         config = os.path.join(directory, "server.properties")
         with open(config, "w") as file:
-            file.write("process.roles=broker\nnode.id=1\nlisteners=PLAINTEXT://127.0.0.1:9092\n"
-                       "controller.listener.names=CONTROLLER\ncontroller.quorum.voters=2@127.0.0.1:9093\n"
-                       f"log.dirs={directory}/data\nmetadata.log.dir={directory}/metadata\n")
+            file.write(
+                "process.roles=broker\nnode.id=1\nlisteners=PLAINTEXT://127.0.0.1:9092\n"
+                "controller.listener.names=CONTROLLER\ncontroller.quorum.voters=2@127.0.0.1:9093\n"
+                f"log.dirs={directory}/data\nmetadata.log.dir={directory}/metadata\n"
+            )
         self.assertEqual(run("storage", "info", "-c", config, check=False).returncode, 1)
         shown = run("storage", "format", "-t", "abc", "-c", config).stdout
         self.assertIn(f"Formatting data directory {directory}/data with", shown)

@@ -44,8 +44,9 @@ class UndeleteTestCase(unittest.TestCase):
 
     def read(self, topic, partition=0):
         """Returns the committed records of a partition as (offset, value) pairs."""
-        consumer = Consumer(client_settings(
-            self.cluster, group_id="unused", enable_auto_commit=False, enable_partition_eof=True))
+        consumer = Consumer(
+            client_settings(self.cluster, group_id="unused", enable_auto_commit=False, enable_partition_eof=True)
+        )
         try:
             consumer.assign([TopicPartition(topic, partition, -2)])
             records, deadline = [], time.monotonic() + LIMIT
@@ -90,7 +91,9 @@ class UndeleteTestCase(unittest.TestCase):
         def matches():
             done = self.topics("--describe", "--topic", topic, "--json", check=False)
             return done.returncode == 0 and all(
-                sorted(partition["isr"]) == expected for partition in json.loads(done.stdout)["topics"][0]["partitions"])
+                sorted(partition["isr"]) == expected for partition in json.loads(done.stdout)["topics"][0]["partitions"]
+            )
+
         self.until(f"the ISR {expected} of {topic}", matches)
 
     def restart(self, node):
@@ -161,8 +164,17 @@ class OneBroker(UndeleteTestCase):
         self.topics("--purge", "--topic", "purged")
         self.until("the release", lambda: not self.segments(1, "scratch") + self.segments(1, "purged"))
         self.assertTrue(self.segments(1, "expired"))
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type", "brokers",
-            "--entity-default", "--add-config", "deleted.topic.retention.ms=1")
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--entity-type",
+            "brokers",
+            "--entity-default",
+            "--add-config",
+            "deleted.topic.retention.ms=1",
+        )
         self.until("the expiry", lambda: not self.segments(1, "expired"))
         self.assertEqual(self.deleted(), [])
 
@@ -176,15 +188,23 @@ class OneBroker(UndeleteTestCase):
 
     def test_a_compacted_topic_keeps_its_offsets(self):
         self.start(1, log_cleaner_backoff_ms=100, log_flush_offset_checkpoint_interval_ms=200)
-        self.cluster.create_topic(
-            "state", cleanup_policy="compact", segment_ms=100, min_cleanable_dirty_ratio=0.01)
+        self.cluster.create_topic("state", cleanup_policy="compact", segment_ms=100, min_cleanable_dirty_ratio=0.01)
 
         def is_compacted():
             produce(self.cluster, "state", [{"key": str(n % 3), "value": str(n)} for n in range(30)])
             return self.read("state")[0][0] > 60
+
         self.until("compaction", is_compacted)
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--topic", "state",
-            "--add-config", "min.compaction.lag.ms=86400000")
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--topic",
+            "state",
+            "--add-config",
+            "min.compaction.lag.ms=86400000",
+        )
         before = self.read("state")
         self.delete("state")
         self.cluster.kill_and_restart(LIMIT)
@@ -199,8 +219,9 @@ class OneBroker(UndeleteTestCase):
         self.cluster.create_topic("orders")
         producers = {}
         for name in "committed", "aborted", "open":
-            producers[name] = producer = Producer(client_settings(
-                self.cluster, transactional_id=name, transaction_timeout_ms=600_000))
+            producers[name] = producer = Producer(
+                client_settings(self.cluster, transactional_id=name, transaction_timeout_ms=600_000)
+            )
             producer.init_transactions(LIMIT)
             producer.begin_transaction()
             producer.produce("orders", name.encode(), partition=0)
@@ -208,8 +229,12 @@ class OneBroker(UndeleteTestCase):
         self.delete("orders")
         producers["committed"].commit_transaction(LIMIT)
         producers["aborted"].abort_transaction(LIMIT)
-        self.until("the completion", lambda: "CompleteCommit" in run(
-            "transactions", "--bootstrap-server", self.cluster.bootstrap, "list").stdout)
+        self.until(
+            "the completion",
+            lambda: (
+                "CompleteCommit" in run("transactions", "--bootstrap-server", self.cluster.bootstrap, "list").stdout
+            ),
+        )
         self.undelete("orders")
         self.fill("orders", 1)
         self.assert_values("orders", [b"committed", b"v0"])
@@ -227,8 +252,16 @@ class OneBroker(UndeleteTestCase):
                 future.result(LIMIT)
         self.assertEqual(raised.exception.args[0].code(), KafkaError.POLICY_VIOLATION)
         self.assert_values("orders", values)
-        run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--topic", "orders",
-            "--delete-config", "deletion.protection.enable")
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--topic",
+            "orders",
+            "--delete-config",
+            "deletion.protection.enable",
+        )
         self.delete("orders")
 
 
@@ -265,7 +298,9 @@ class ThreeBrokers(UndeleteTestCase):
             file.write(b"\xff\xff\xff")
         self.undelete("orders")
         self.assert_restored_everywhere("orders", values)
-        self.assertTrue(glob.glob(os.path.join(self.nodes[1].directory, "data", "*set-aside*", "*corruption*", "*", "*")))
+        self.assertTrue(
+            glob.glob(os.path.join(self.nodes[1].directory, "data", "*set-aside*", "*corruption*", "*", "*"))
+        )
 
     def test_a_replica_that_missed_records_and_the_deletion_does_not_lead(self):
         values = self.begin()
@@ -322,8 +357,20 @@ class ThreeBrokers(UndeleteTestCase):
         commit(self.cluster, ["billing"], "orders", [4])
         self.delete("orders")
         tool = subprocess.Popen(
-            [BINARY, "topics", "--bootstrap-server", self.cluster.bootstrap, "--undelete", "--topic", "orders",
-             "--as", "restored"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            [
+                BINARY,
+                "topics",
+                "--bootstrap-server",
+                self.cluster.bootstrap,
+                "--undelete",
+                "--topic",
+                "orders",
+                "--as",
+                "restored",
+            ],
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+        )
         self.addCleanup(tool.wait)
         self.addCleanup(tool.kill)
         deadline = time.monotonic() + LIMIT
@@ -375,8 +422,11 @@ class LowDisk(UndeleteTestCase):
 class Runbook(Page):
     def test_the_commands_for_a_topic_that_was_deleted_by_mistake_work(self):
         self.up(BASE, "--nodes", "3")
-        blocks = [block for block in play("docs/operations/disaster-recovery.md")
-                  if block.heading == "A topic was deleted by mistake"]
+        blocks = [
+            block
+            for block in play("docs/operations/disaster-recovery.md")
+            if block.heading == "A topic was deleted by mistake"
+        ]
         self.assertTrue(blocks)
         for block in blocks:
             output = self.shell(f"exec 2>&1\n{self.path}{on_our_ports(block.script)}", timeout=2 * LIMIT)

@@ -40,8 +40,9 @@ class UnreachableBrokerCase(unittest.TestCase):
         return [partition.leader for partition in self.partitions(topic)]
 
     def wait_for_leaders(self, leaders, topic="t", timeout=120):
-        eventually(lambda: self.leaders(topic) == leaders,
-                   lambda: f"leaders {leaders}, not {self.leaders(topic)}", timeout)
+        eventually(
+            lambda: self.leaders(topic) == leaders, lambda: f"leaders {leaders}, not {self.leaders(topic)}", timeout
+        )
 
     def assert_leaders_stay(self, leaders, seconds):
         deadline = time.monotonic() + seconds

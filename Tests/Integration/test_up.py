@@ -70,8 +70,11 @@ class Playground(Page):
         directory = os.path.join(self.directory, "data")
         run("up", "--dir", directory, "--kill", "1")
         node = subprocess.Popen(
-            [BINARY, "server-start", "data/node-1/server.properties"], cwd=self.directory,
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            [BINARY, "server-start", "data/node-1/server.properties"],
+            cwd=self.directory,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+        )
         self.addCleanup(node.wait)
         self.addCleanup(node.kill)
         run("topics", *SERVER, "--list")
@@ -86,7 +89,11 @@ class Playground(Page):
         mode = termios.tcgetattr(follower)
         process = subprocess.Popen(
             ["setsid", "--ctty", BINARY, "up", "--nodes", "1", "--base-port", str(BASE), "--dir", "first"],
-            stdin=follower, stdout=follower, stderr=follower, cwd=self.directory)
+            stdin=follower,
+            stdout=follower,
+            stderr=follower,
+            cwd=self.directory,
+        )
         self.addCleanup(process.wait)
         self.addCleanup(self.kill_group, process.pid)
 
@@ -120,7 +127,12 @@ class Playground(Page):
         own = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
         subprocess.run(
             ["make", "--silent", "install-files", f"INSTALLED={BINARY}", f"PREFIX={self.directory}"],
-            cwd=ROOT, env=own, check=True, timeout=LIMIT, capture_output=True)
+            cwd=ROOT,
+            env=own,
+            check=True,
+            timeout=LIMIT,
+            capture_output=True,
+        )
         config = os.path.join(self.directory, "config", "server.properties")
         with open(config) as file:
             text = on_our_ports(file.read()).replace("/tmp/martlet-combined-logs", "data")
@@ -140,7 +152,8 @@ class Playground(Page):
         shutil.rmtree(os.path.join(self.directory, "data"))
         peers = f"controller.quorum.bootstrap.servers=localhost:{BASE + 1},localhost:{BASE + 2}"
         rejected = subprocess.run(
-            [*start, "--override", peers], cwd=self.directory, capture_output=True, text=True, timeout=LIMIT)
+            [*start, "--override", peers], cwd=self.directory, capture_output=True, text=True, timeout=LIMIT
+        )
         self.assertEqual(rejected.returncode, 1)
         self.assertIn("requires a node that is the only controller", rejected.stderr)
         chosen = self.shell("bin/kafka-storage.sh random-uuid").strip()

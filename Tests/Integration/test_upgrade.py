@@ -24,8 +24,17 @@ class Upgrade(unittest.TestCase):
         self.addCleanup(self.cluster.stop)
         for node in self.cluster.nodes.values():
             node.binary = PREVIOUS
-            run("storage", "format", "-t", self.cluster.cluster_id, "-c", node.config, "--release-version", "4.2",
-                binary=PREVIOUS)
+            run(
+                "storage",
+                "format",
+                "-t",
+                self.cluster.cluster_id,
+                "-c",
+                node.config,
+                "--release-version",
+                "4.2",
+                binary=PREVIOUS,
+            )
             node.start()
         for node in self.cluster.nodes.values():
             node.wait_ready()
@@ -35,7 +44,7 @@ class Upgrade(unittest.TestCase):
         return run(name, "--bootstrap-server", self.cluster.bootstrap, *arguments, binary=binary).stdout
 
     def level(self):
-        line, = (line for line in self.tool("features", "describe").splitlines() if "metadata.version" in line)
+        (line,) = (line for line in self.tool("features", "describe").splitlines() if "metadata.version" in line)
         return line.split("FinalizedVersionLevel:")[1].split()[0]
 
     def wait_until(self, what, condition, limit=60):

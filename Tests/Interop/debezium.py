@@ -19,9 +19,15 @@ MAIN_CLASS = "org.apache.kafka.connect.cli.ConnectStandalone"
 
 
 def worker(cluster, directory, command=None, **properties):
-    return StandaloneWorker(cluster, directory, cluster.port_base + 61,
-                            command or distribution.java(MAIN_CLASS, log_level="WARN"), plugin_path=HOME,
-                            plugin_discovery="service_load", **properties)
+    return StandaloneWorker(
+        cluster,
+        directory,
+        cluster.port_base + 61,
+        command or distribution.java(MAIN_CLASS, log_level="WARN"),
+        plugin_path=HOME,
+        plugin_discovery="service_load",
+        **properties,
+    )
 
 
 def capture_all():

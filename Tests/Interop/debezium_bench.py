@@ -45,9 +45,14 @@ def measure(worker, name, postgres, reader, rows):
         start = cpu_seconds(worker.process)
         action()
         # Requests to the worker would add to its CPU time, so this only watches the topic.
-        eventually(lambda: reader.topics(topic) and
-                   reader.consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=60)[1] >= total,
-                   lambda: f"{total} events: {worker.failure(name)}", timeout=900)
+        eventually(
+            lambda: (
+                reader.topics(topic)
+                and reader.consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=60)[1] >= total
+            ),
+            lambda: f"{total} events: {worker.failure(name)}",
+            timeout=900,
+        )
         return rows / (cpu_seconds(worker.process) - start)
 
     postgres.sql(f"CREATE DATABASE {name}")
@@ -66,12 +71,25 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--schemas", choices=["true", "false"], default="false", help="JsonConverter's schemas.enable")
     options = parser.parse_args()
-    settings = {"key_converter_schemas_enable": options.schemas, "value_converter_schemas_enable": options.schemas,
-                "offset_flush_interval_ms": 10_000}
+    settings = {
+        "key_converter_schemas_enable": options.schemas,
+        "value_converter_schemas_enable": options.schemas,
+        "offset_flush_interval_ms": 10_000,
+    }
     # These are the options of connect-standalone.sh that affect speed and memory.
-    java = ["java", "-Xms256m", "-Xmx2g", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-Dlevel=WARN",
-            f"-Dlog4j2.configurationFile={distribution.HERE}/log4j2.properties", "-cp", ":".join(distribution.jars()),
-            debezium.MAIN_CLASS]
+    java = [
+        "java",
+        "-Xms256m",
+        "-Xmx2g",
+        "-server",
+        "-XX:+UseG1GC",
+        "-XX:MaxGCPauseMillis=20",
+        "-Dlevel=WARN",
+        f"-Dlog4j2.configurationFile={distribution.HERE}/log4j2.properties",
+        "-cp",
+        ":".join(distribution.jars()),
+        debezium.MAIN_CLASS,
+    ]
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(Cluster(1))
         cluster.start(timeout=120)
@@ -89,8 +107,10 @@ def main():
         for number in range(options.rounds + 1):
             for name, worker in workers.items():
                 results[name].append(measure(worker, f"{name}{number}", postgres, reader, options.rows))
-        table = [[*map(statistics.median, zip(*results[name][1:])), peak_mebibytes(worker.process)]
-                 for name, worker in workers.items()]
+        table = [
+            [*map(statistics.median, zip(*results[name][1:])), peak_mebibytes(worker.process)]
+            for name, worker in workers.items()
+        ]
     print(f"{'':34}{'Martlet':>10}{'Debezium':>10}{'ratio':>8}")
     labels = "snapshot rows per CPU-second", "streamed rows per CPU-second", "peak memory, MiB"
     for label, ours, *theirs in zip(labels, *table):

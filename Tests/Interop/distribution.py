@@ -75,8 +75,15 @@ def java(main_class, *, classes=None, heap="256m", log_level="INFO", archive_to=
     sharing = f"-XX:ArchiveClassesAtExit={archive_to}" if archive_to else f"-XX:SharedArchiveFile={class_archive()}"
     use_sharing = archive_to or os.path.exists(class_archive())
     tuning = [] if default_flags else [*JVM_OPTIONS, *([sharing] if use_sharing else []), f"-Xmx{heap}"]
-    return ["java", *tuning, *LOG_OPTIONS, f"-Dlevel={log_level}",
-            "-cp", ":".join([*jars(), *([classes] if classes else [])]), main_class]
+    return [
+        "java",
+        *tuning,
+        *LOG_OPTIONS,
+        f"-Dlevel={log_level}",
+        "-cp",
+        ":".join([*jars(), *([classes] if classes else [])]),
+        main_class,
+    ]
 
 
 def program(name, **options):
@@ -86,8 +93,21 @@ def program(name, **options):
         classes = os.path.join(cache_directory(), f"{name}-{hashlib.sha256(file.read()).hexdigest()[:12]}")
     if not os.path.isdir(classes):
         partial = tempfile.mkdtemp(dir=cache_directory())
-        subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-proc:none", "-cp",
-                        ":".join(jars()), "-d", partial, source], check=True, timeout=300)
+        subprocess.run(
+            [
+                "javac",
+                "-J-XX:TieredStopAtLevel=1",
+                "-J-XX:+UseSerialGC",
+                "-proc:none",
+                "-cp",
+                ":".join(jars()),
+                "-d",
+                partial,
+                source,
+            ],
+            check=True,
+            timeout=300,
+        )
         # A concurrent run may have compiled the same program.
         if os.path.isdir(classes):
             shutil.rmtree(partial)
@@ -121,7 +141,8 @@ def tool(name, *arguments, check=True):
         raise AssertionError(f"kafka-{name} {' '.join(arguments)} ended its JVM or ran for more than {TOOL_TIMEOUT} s")
     status, output, errors = line.rstrip(b"\n").split(b" ")
     done = subprocess.CompletedProcess(
-        words, int(status), base64.b64decode(output).decode(), base64.b64decode(errors).decode())
+        words, int(status), base64.b64decode(output).decode(), base64.b64decode(errors).decode()
+    )
     if check and done.returncode != 0:
         raise AssertionError(f"kafka-{name} {' '.join(arguments)} exited {done.returncode}\n{done.stdout}{done.stderr}")
     return done
@@ -129,6 +150,8 @@ def tool(name, *arguments, check=True):
 
 if __name__ == "__main__":
     if reason := missing_prerequisite():
-        sys.exit(f"The interoperability tests DID NOT RUN: {reason}.\n"
-                 "They need a JDK and an extracted Apache Kafka 4.x distribution: make interop KAFKA_HOME=DIRECTORY")
+        sys.exit(
+            f"The interoperability tests DID NOT RUN: {reason}.\n"
+            "They need a JDK and an extracted Apache Kafka 4.x distribution: make interop KAFKA_HOME=DIRECTORY"
+        )
     print(f"Apache Kafka {version()}")

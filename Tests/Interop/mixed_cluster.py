@@ -19,17 +19,24 @@ KAFKA, MARTLET = "Kafka", "Martlet"
 TIMEOUT = 240
 # These settings keep Kafka small. Timeouts keep the defaults of each implementation, as in a real migration.
 SETTINGS = {
-    "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3,
-    "share.coordinator.state.topic.num.partitions": 1, "group.initial.rebalance.delay.ms": 0,
-    "log.cleaner.dedupe.buffer.size": 2 << 20, "log.index.size.max.bytes": 1 << 16,
-    "num.network.threads": 1, "num.io.threads": 2, "background.threads": 2, "group.coordinator.threads": 1,
+    "offsets.topic.num.partitions": 3,
+    "transaction.state.log.num.partitions": 3,
+    "share.coordinator.state.topic.num.partitions": 1,
+    "group.initial.rebalance.delay.ms": 0,
+    "log.cleaner.dedupe.buffer.size": 2 << 20,
+    "log.index.size.max.bytes": 1 << 16,
+    "num.network.threads": 1,
+    "num.io.threads": 2,
+    "background.threads": 2,
+    "group.coordinator.threads": 1,
     "auto.create.topics.enable": "false",
     # Frequent snapshots make each implementation load the snapshots of the other.
     "metadata.log.max.record.bytes.between.snapshots": 4096,
 }
 LOADING_ERROR = re.compile(
     r"Encountered .* fault|Failed to load metadata|Error loading transactions|Replaying record .* failed"
-    r"|Unknown (record|message) type|Found a corrupted|Failed to load producer snapshot")
+    r"|Unknown (record|message) type|Found a corrupted|Failed to load producer snapshot"
+)
 
 
 def other(implementation):
@@ -85,7 +92,8 @@ class MixedNode(Node):
         command = distribution.java("kafka.Kafka", archive_to=self.new_archive if writes_archive else None)
         with open(self.log, "ab") as output:
             self.process = subprocess.Popen(
-                [*self.prefix, *command, self.config], stdout=output, stderr=output, start_new_session=True)
+                [*self.prefix, *command, self.config], stdout=output, stderr=output, start_new_session=True
+            )
 
     def log_since_start(self):
         with open(self.log, "rb") as file:
@@ -122,13 +130,21 @@ class MixedCluster(Cluster):
 
     def __init__(self, brokers=3, controllers=0, dynamic_quorum=False, directories=1, **properties):
         replicas = min(brokers, 3)
-        super().__init__(brokers + controllers, **{
-            **SETTINGS, "default.replication.factor": replicas, "min.insync.replicas": min(replicas, 2),
-            "offsets.topic.replication.factor": replicas, "transaction.state.log.replication.factor": replicas,
-            "transaction.state.log.min.isr": min(replicas, 2),
-            "share.coordinator.state.topic.min.isr": min(replicas, 2),
-            "share.coordinator.state.topic.replication.factor": replicas,
-            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT", **properties})
+        super().__init__(
+            brokers + controllers,
+            **{
+                **SETTINGS,
+                "default.replication.factor": replicas,
+                "min.insync.replicas": min(replicas, 2),
+                "offsets.topic.replication.factor": replicas,
+                "transaction.state.log.replication.factor": replicas,
+                "transaction.state.log.min.isr": min(replicas, 2),
+                "share.coordinator.state.topic.min.isr": min(replicas, 2),
+                "share.coordinator.state.topic.replication.factor": replicas,
+                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
+                **properties,
+            },
+        )
         self.size = brokers
         self.dynamic_quorum = dynamic_quorum
         self.nodes = {number: MixedNode(self, number, node.properties) for number, node in self.nodes.items()}
@@ -149,12 +165,21 @@ class MixedCluster(Cluster):
         if self.dynamic_quorum:
             quorum = {"controller.quorum.bootstrap.servers": ",".join(map(self.controller_address, self.controllers))}
         else:
-            quorum = {"controller.quorum.voters": ",".join(
-                f"{voter.number}@{self.controller_address(voter)}" for voter in self.controllers)}
+            quorum = {
+                "controller.quorum.voters": ",".join(
+                    f"{voter.number}@{self.controller_address(voter)}" for voter in self.controllers
+                )
+            }
         paths = [os.path.join(node.directory, f"data-{n}") for n in range(directories if roles["broker"] else 1)]
-        node.write_config(**quorum, **{
-            "process.roles": ",".join(role for role in roles if roles[role]), "listeners": own_listeners,
-            "advertised.listeners": own_listeners, "log.dirs": ",".join(paths)})
+        node.write_config(
+            **quorum,
+            **{
+                "process.roles": ",".join(role for role in roles if roles[role]),
+                "listeners": own_listeners,
+                "advertised.listeners": own_listeners,
+                "log.dirs": ",".join(paths),
+            },
+        )
 
     def controller_address(self, node):
         return f"{self.host(node.number)}:{self.controller_port(node.number)}"
@@ -167,12 +192,19 @@ class MixedCluster(Cluster):
         """Formats each node with the storage tool of its implementation."""
         voters = ",".join(
             f"{node.number}@{self.controller_address(node)}:{run('storage', 'random-uuid').stdout.strip()}"
-            for node in self.controllers)
+            for node in self.controllers
+        )
         for node in self.nodes.values():
             quorum = ["--initial-controllers", voters] if node in self.controllers else ["--no-initial-controllers"]
             (distribution.tool if node.implementation == KAFKA else run)(
-                "storage", "format", f"--cluster-id={self.cluster_id}", "--config", node.config,
-                *(quorum if self.dynamic_quorum else []), *self.format_arguments)
+                "storage",
+                "format",
+                f"--cluster-id={self.cluster_id}",
+                "--config",
+                node.config,
+                *(quorum if self.dynamic_quorum else []),
+                *self.format_arguments,
+            )
 
     def start(self, *implementations):
         """Formats and starts all nodes. Pass one implementation for all nodes, or one for each node."""
@@ -192,8 +224,10 @@ class MixedCluster(Cluster):
     def create_topic(self, name, partitions=1, **configs):
         options = [f"--config={key.replace('_', '.')}={value}" for key, value in configs.items()]
         self.tool("topics", "--create", "--topic", name, "--partitions", str(partitions), *options)
-        wait_until(f"the leaders of {name}", lambda: sum(
-            topic == name and partition.leader > 0 for topic, partition in self.partitions()) == partitions)
+        wait_until(
+            f"the leaders of {name}",
+            lambda: sum(topic == name and partition.leader > 0 for topic, partition in self.partitions()) == partitions,
+        )
 
     def partitions(self, broker=None):
         """Returns (topic name, metadata) for all partitions, or nothing if `broker` (default: any) does not respond."""
@@ -207,14 +241,17 @@ class MixedCluster(Cluster):
 
     def active_controller(self):
         """Waits for a running quorum leader, and returns that node."""
+
         def leader():
             status = self.tool("metadata-quorum", "describe", "--status", check=False).stdout
             match = re.search(r"LeaderId:\s+(\d+)", status)
             return match and self.nodes[int(match[1])].is_running and self.nodes[int(match[1])]
+
         return wait_until("an active controller", leader)
 
     def wait_in_sync(self):
         """Waits until every replica is in sync and every preferred replica leads, so that every broker has work."""
+
         def is_in_sync():
             partitions = [partition for _, partition in self.partitions()]
             if not partitions or any(set(p.isrs) != set(p.replicas) for p in partitions):
@@ -223,6 +260,7 @@ class MixedCluster(Cluster):
                 return True
             self.tool("leader-election", "--election-type", "preferred", "--all-topic-partitions", check=False)
             return False
+
         wait_until("full ISRs and preferred leaders", is_in_sync)
         wait_until("all voters to catch up", self.voters_have_caught_up)
 
@@ -254,36 +292,85 @@ class SecureCluster(MixedCluster):
         login = scram("node", "node-secret")
         for node in self.nodes.values():
             listeners = node.properties["listeners"].replace("PLAINTEXT://", "SASL://")
-            node.write_config(**trust, **{
-                "listeners": listeners, "advertised.listeners": listeners, "inter.broker.listener.name": "SASL",
-                "listener.security.protocol.map": "SASL:SASL_SSL,CONTROLLER:SSL",
-                "ssl.keystore.location": keys, "ssl.keystore.password": "secret",
-                "listener.name.controller.ssl.client.auth": "required",
-                "ssl.principal.mapping.rules": "RULE:^CN=([^,]+),.*$/$1/,DEFAULT",
-                "sasl.enabled.mechanisms": "SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512",
-                "listener.name.sasl.scram-sha-512.sasl.jaas.config": login, "super.users": "User:node",
-                "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
+            node.write_config(
+                **trust,
+                **{
+                    "listeners": listeners,
+                    "advertised.listeners": listeners,
+                    "inter.broker.listener.name": "SASL",
+                    "listener.security.protocol.map": "SASL:SASL_SSL,CONTROLLER:SSL",
+                    "ssl.keystore.location": keys,
+                    "ssl.keystore.password": "secret",
+                    "listener.name.controller.ssl.client.auth": "required",
+                    "ssl.principal.mapping.rules": "RULE:^CN=([^,]+),.*$/$1/,DEFAULT",
+                    "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+                    "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512",
+                    "listener.name.sasl.scram-sha-512.sasl.jaas.config": login,
+                    "super.users": "User:node",
+                    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                },
+            )
         for user in "node", "ann":
             self.format_arguments += ["--add-scram", f"SCRAM-SHA-512=[name={user},password={user}-secret]"]
         sasl = {"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512"}
         self.client |= {
-            **sasl, "ssl.ca.location": certificates.authority, "sasl.username": "ann", "sasl.password": "ann-secret"}
+            **sasl,
+            "ssl.ca.location": certificates.authority,
+            "sasl.username": "ann",
+            "sasl.password": "ann-secret",
+        }
         write_properties(self.client_properties, {**sasl, **trust, "sasl.jaas.config": login})
 
     @staticmethod
     def convert_to_jks(store):
         """Returns the path of a copy of a PKCS12 store in Kafka's default format."""
         subprocess.run(
-            ["keytool", "-importkeystore", "-srckeystore", store, "-srcstorepass", "secret", "-deststoretype", "JKS",
-             "-destkeystore", f"{store}.jks", "-deststorepass", "secret"], check=True, capture_output=True, timeout=120)
+            [
+                "keytool",
+                "-importkeystore",
+                "-srckeystore",
+                store,
+                "-srcstorepass",
+                "secret",
+                "-deststoretype",
+                "JKS",
+                "-destkeystore",
+                f"{store}.jks",
+                "-deststorepass",
+                "secret",
+            ],
+            check=True,
+            capture_output=True,
+            timeout=120,
+        )
         return f"{store}.jks"
 
     def start(self, *implementations):
         super().start(*implementations)
-        self.tool("acls", "--add", "--allow-principal", "User:ann", "--operation", "Read", "--operation", "Write",
-                  "--topic", "*")
-        self.tool("acls", "--add", "--allow-principal", "User:ann", "--operation", "All", "--group", "*",
-                  "--transactional-id", "*")
+        self.tool(
+            "acls",
+            "--add",
+            "--allow-principal",
+            "User:ann",
+            "--operation",
+            "Read",
+            "--operation",
+            "Write",
+            "--topic",
+            "*",
+        )
+        self.tool(
+            "acls",
+            "--add",
+            "--allow-principal",
+            "User:ann",
+            "--operation",
+            "All",
+            "--group",
+            "*",
+            "--transactional-id",
+            "*",
+        )
         return self
 
 

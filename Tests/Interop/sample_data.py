@@ -16,14 +16,22 @@ class SingleNode(MixedCluster):
     """One node with two log directories and ACLs. A second listener accepts SCRAM logins."""
 
     def __init__(self, **properties):
-        super().__init__(1, directories=2, **{
-            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL:SASL_PLAINTEXT",
-            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "super.users": "User:ANONYMOUS", "sasl.enabled.mechanisms": "SCRAM-SHA-256",
-            "listener.name.sasl.scram-sha-256.sasl.jaas.config": scram("unused", "unused"),
-            "log.retention.ms": -1, "log.cleaner.backoff.ms": 200,
-            # Martlet compacts only the segments below the checkpointed recovery point.
-            "log.flush.offset.checkpoint.interval.ms": 1000, **properties})
+        super().__init__(
+            1,
+            directories=2,
+            **{
+                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL:SASL_PLAINTEXT",
+                "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                "super.users": "User:ANONYMOUS",
+                "sasl.enabled.mechanisms": "SCRAM-SHA-256",
+                "listener.name.sasl.scram-sha-256.sasl.jaas.config": scram("unused", "unused"),
+                "log.retention.ms": -1,
+                "log.cleaner.backoff.ms": 200,
+                # Martlet compacts only the segments below the checkpointed recovery point.
+                "log.flush.offset.checkpoint.interval.ms": 1000,
+                **properties,
+            },
+        )
         self.node = self.nodes[1]
         self.sasl_address = f"{self.host(1)}:{self.port(2)}"
         listeners = f"{self.node.properties['listeners']},SASL://{self.sasl_address}"
@@ -61,9 +69,20 @@ class SampleData:
     def write_records(self):
         self.cluster.create_topic(self.records, 2, segment_ms=2000)
         for index, codec in enumerate(["none", "gzip", "snappy", "lz4", "zstd"]):
-            self.send(self.producer(**{"compression.type": codec, "linger.ms": 100}), self.records, [
-                {"partition": n % 2, "key": f"key-{n}" if n else None, "value": f"{codec} " * 12 if n != 2 else None,
-                 "headers": {"n": str(n), "empty": None}, "timestamp": TIMESTAMP + 1000 * index + n} for n in range(6)])
+            self.send(
+                self.producer(**{"compression.type": codec, "linger.ms": 100}),
+                self.records,
+                [
+                    {
+                        "partition": n % 2,
+                        "key": f"key-{n}" if n else None,
+                        "value": f"{codec} " * 12 if n != 2 else None,
+                        "headers": {"n": str(n), "empty": None},
+                        "timestamp": TIMESTAMP + 1000 * index + n,
+                    }
+                    for n in range(6)
+                ],
+            )
         offsets = os.path.join(self.cluster.directory, "delete-records.json")
         with open(offsets, "w") as file:
             json.dump({"version": 1, "partitions": [{"topic": self.records, "partition": 1, "offset": 4}]}, file)
@@ -78,20 +97,32 @@ class SampleData:
     def write_compacted_topic(self):
         topic = f"{self.name}-compacted"
         self.cluster.create_topic(
-            topic, cleanup_policy="compact", segment_ms=1000, min_cleanable_dirty_ratio=0, delete_retention_ms=1 << 50)
+            topic, cleanup_policy="compact", segment_ms=1000, min_cleanable_dirty_ratio=0, delete_retention_ms=1 << 50
+        )
         producer = self.producer()
-        self.send(producer, topic, [
-            {"key": key, "value": str(n) if key != "d" else None, "timestamp": TIMESTAMP + n}
-            for n, key in enumerate("abacbd")])
+        self.send(
+            producer,
+            topic,
+            [
+                {"key": key, "value": str(n) if key != "d" else None, "timestamp": TIMESTAMP + n}
+                for n, key in enumerate("abacbd")
+            ],
+        )
         # The later timestamp rolls the segment.
         self.send(producer, topic, [{"key": "e", "value": "last", "timestamp": TIMESTAMP + 5000}])
         wait_until(f"the compaction of {topic}", lambda: len(read_partition(self.cluster.client, topic, 0)) == 5)
 
     def write_groups(self):
         for protocol in "classic", "consumer":
-            consumer = Consumer({
-                **self.cluster.client, "group.id": f"{self.name}-{protocol}", "group.protocol": protocol,
-                "auto.offset.reset": "earliest", "enable.auto.commit": False})
+            consumer = Consumer(
+                {
+                    **self.cluster.client,
+                    "group.id": f"{self.name}-{protocol}",
+                    "group.protocol": protocol,
+                    "auto.offset.reset": "earliest",
+                    "enable.auto.commit": False,
+                }
+            )
             consumer.subscribe([self.records])
             wait_until(f"a record for a {protocol} group", lambda: consumer.poll(0.5) is not None)
             offsets = [TopicPartition(self.records, n, 5 + n, "note") for n in range(2)]
@@ -108,6 +139,7 @@ class SampleData:
         def has_received_all():
             received.update((message.partition(), message.offset()) for message in consumer.poll(0.5))
             return len(received) == 26
+
         wait_until("the records of the share group", has_received_all)
         consumer.commit_sync(TIMEOUT)
         consumer.close()

@@ -10,9 +10,22 @@ import random
 # The kind of each operator's inputs and of its result, and the operator's relative frequency.
 STREAM, TABLE, WINDOWED, GLOBAL = "stream", "table", "windowed", "global"
 OPERATORS = {
-    **{name: ([STREAM], STREAM, 1) for name in (
-        "filter", "filterNot", "map", "mapValues", "flatMap", "flatMapValues", "peek", "split", "repartition",
-        "process", "processValues")},
+    **{
+        name: ([STREAM], STREAM, 1)
+        for name in (
+            "filter",
+            "filterNot",
+            "map",
+            "mapValues",
+            "flatMap",
+            "flatMapValues",
+            "peek",
+            "split",
+            "repartition",
+            "process",
+            "processValues",
+        )
+    },
     **{name: ([STREAM], None, 0.4) for name in ("forEach", "print", "route")},
     "selectKey": ([STREAM], STREAM, 3),
     "merge": ([STREAM, STREAM], STREAM, 2),
@@ -85,9 +98,13 @@ class Generator:
     def windows(self, may_emit_on_close):
         kind = self.random.choice(["tumbling", "hopping", "sliding", "session"] * 3 + ["unlimited"])
         size = self.random.choice([5, 10, 20])
-        return {"kind": kind, "size": size, "advance": self.random.randint(2, size),
-                "grace": self.random.choice([0, 3, 15]),
-                "onClose": may_emit_on_close and kind != "unlimited" and self.chance(0.3)}
+        return {
+            "kind": kind,
+            "size": size,
+            "advance": self.random.randint(2, size),
+            "grace": self.random.choice([0, 3, 15]),
+            "onClose": may_emit_on_close and kind != "unlimited" and self.chance(0.3),
+        }
 
     def operator(self, name):
         input_kinds, kind, _ = OPERATORS[name]
@@ -119,11 +136,17 @@ class Generator:
                 # Kafka's in-memory store emits the sessions that end together in another order.
                 fields["store"]["persistent"] = True
         if name == "streamJoin":
-            fields.update(before=self.random.choice([0, 5, 15]), after=self.random.choice([2, 5, 15]),
-                          grace=self.random.choice([0, 5, 20]))
+            fields.update(
+                before=self.random.choice([0, 5, 15]),
+                after=self.random.choice([2, 5, 15]),
+                grace=self.random.choice([0, 5, 20]),
+            )
         if name == "suppress":
-            fields.update(delay=self.random.choice([0, 8, 30]), maxRecords=self.random.choice([None, 1, 2]),
-                          maxBytes=self.random.choice([None, None, 100]))
+            fields.update(
+                delay=self.random.choice([0, 8, 30]),
+                maxRecords=self.random.choice([None, 1, 2]),
+                maxBytes=self.random.choice([None, None, 100]),
+            )
         return self.add(name, kind, inputs, **fields)
 
     def steps(self):
@@ -133,10 +156,13 @@ class Generator:
                 steps.append({"advance": self.random.choice([400, 1000])})
             time += self.random.choice([0, 1, 2, 3, 5, 8, 25])
             late = self.random.choice([1, 4, 10, 40]) if self.chance(0.3) else 0
-            step = {"topic": self.random.choice(self.topics), "time": max(time - late, 0),
-                    "key": None if self.chance(0.08) else self.random.choice("aabbc"),
-                    "value": None if self.chance(0.15) else str(number),
-                    "header": f"h{number}" if self.chance(0.2) else None}
+            step = {
+                "topic": self.random.choice(self.topics),
+                "time": max(time - late, 0),
+                "key": None if self.chance(0.08) else self.random.choice("aabbc"),
+                "value": None if self.chance(0.15) else str(number),
+                "header": f"h{number}" if self.chance(0.2) else None,
+            }
             steps.append({field: value for field, value in step.items() if value is not None})
         return steps
 
@@ -146,6 +172,13 @@ def generate(seed):
     weights = [weight for _, _, weight in OPERATORS.values()]
     for name in generator.random.choices(list(OPERATORS), weights, k=generator.random.randint(1, 7)):
         generator.operator(name)
-    return {"seed": seed, "cache": generator.chance(0.5), "inMemory": generator.chance(0.75),
-            "throttle": generator.chance(0.4), "headers": generator.chance(0.3), "optimize": generator.chance(0.35),
-            "operators": generator.operators, "steps": generator.steps()}
+    return {
+        "seed": seed,
+        "cache": generator.chance(0.5),
+        "inMemory": generator.chance(0.75),
+        "throttle": generator.chance(0.4),
+        "headers": generator.chance(0.3),
+        "optimize": generator.chance(0.35),
+        "operators": generator.operators,
+        "steps": generator.steps(),
+    }

@@ -87,8 +87,15 @@ class Connect(ApplicationTest):
         open(sink, "w").close()
         self.launch([*distribution.java(distribution.main_class("connect-distributed")), self.worker_properties()])
         self.create_connector("source", {"connector.class": "FileStreamSource", "file": source, "topic": "lines"})
-        self.create_connector("sink", {"connector.class": "FileStreamSink", "file": sink, "topics": "lines",
-                                       "consumer.override.isolation.level": "read_committed"})
+        self.create_connector(
+            "sink",
+            {
+                "connector.class": "FileStreamSink",
+                "file": sink,
+                "topics": "lines",
+                "consumer.override.isolation.level": "read_committed",
+            },
+        )
         lines = []
         for fault in None, self.kill_and_restart_broker, self.restart_application:
             with open(source, "a") as file:
@@ -109,25 +116,40 @@ class Connect(ApplicationTest):
     def worker_properties(self):
         self.url = f"http://127.0.0.1:{self.cluster.http_port(50)}"
         converter = "org.apache.kafka.connect.storage.StringConverter"
-        return write_properties(os.path.join(self.cluster.directory, "worker.properties"), {
-            "bootstrap.servers": self.cluster.bootstrap, "group.id": "connect", "listeners": self.url,
-            "key.converter": converter, "value.converter": converter, "plugin.discovery": "service_load",
-            "exactly.once.source.support": "enabled", "scheduled.rebalance.max.delay.ms": 0,
-            "offset.flush.interval.ms": 1000, "consumer.session.timeout.ms": 10000,
-            "offset.storage.partitions": 1, "status.storage.partitions": 1,
-            **{f"{kind}.storage.topic": f"connect-{kind}" for kind in ("config", "offset", "status")}})
+        return write_properties(
+            os.path.join(self.cluster.directory, "worker.properties"),
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "group.id": "connect",
+                "listeners": self.url,
+                "key.converter": converter,
+                "value.converter": converter,
+                "plugin.discovery": "service_load",
+                "exactly.once.source.support": "enabled",
+                "scheduled.rebalance.max.delay.ms": 0,
+                "offset.flush.interval.ms": 1000,
+                "consumer.session.timeout.ms": 10000,
+                "offset.storage.partitions": 1,
+                "status.storage.partitions": 1,
+                **{f"{kind}.storage.topic": f"connect-{kind}" for kind in ("config", "offset", "status")},
+            },
+        )
 
     def create_connector(self, name, config):
         def is_created():
             request = urllib.request.Request(
-                f"{self.url}/connectors/{name}/config", json.dumps(config).encode(),
-                {"Content-Type": "application/json"}, method="PUT")
+                f"{self.url}/connectors/{name}/config",
+                json.dumps(config).encode(),
+                {"Content-Type": "application/json"},
+                method="PUT",
+            )
             try:
                 with urllib.request.urlopen(request, timeout=60):
                     return True
             except OSError:
                 # The worker is starting or rebalancing.
                 return False
+
         self.wait(f"the creation of the {name} connector", is_created)
 
 
@@ -137,38 +159,80 @@ class MirrorMaker(ApplicationTest):
         clusters = {"martlet": self.cluster, "kafka": self.own(MixedCluster(1, port_base=PORT_BASE + 10)).start(KAFKA)}
         for cluster in clusters.values():
             cluster.create_topic("orders", 2, max_message_bytes=500000)
-            SampleData.send(Producer(cluster.client), "orders", [
-                {"partition": n % 2, "key": str(n), "value": f"order {n}", "headers": {"n": str(n)}}
-                for n in range(100)])
+            SampleData.send(
+                Producer(cluster.client),
+                "orders",
+                [
+                    {"partition": n % 2, "key": str(n), "value": f"order {n}", "headers": {"n": str(n)}}
+                    for n in range(100)
+                ],
+            )
             consumer = Consumer({**cluster.client, "group.id": "billing"})
             consumer.commit(offsets=[TopicPartition("orders", 0, 50)], asynchronous=False)
             consumer.close()
-        self.launch([*distribution.java(distribution.main_class("connect-mirror-maker"), heap="384m"),
-                     self.mirror_properties(clusters)])
+        self.launch(
+            [
+                *distribution.java(distribution.main_class("connect-mirror-maker"), heap="384m"),
+                self.mirror_properties(clusters),
+            ]
+        )
         for source, target in ("kafka", "martlet"), ("martlet", "kafka"):
             self.check_mirror(clusters[source], clusters[target], f"{source}.orders")
 
     def mirror_properties(self, clusters):
         topics = "checkpoints.topic", "heartbeats.topic", "offset-syncs.topic", "offset.storage", "status.storage"
-        return write_properties(os.path.join(self.cluster.directory, "mirror.properties"), {
-            "clusters": ",".join(clusters), "kafka->martlet.enabled": "true", "martlet->kafka.enabled": "true",
-            **{f"{name}.bootstrap.servers": cluster.bootstrap for name, cluster in clusters.items()},
-            **{f"{topic}.replication.factor": 1 for topic in (*topics, "config.storage")}, "replication.factor": 1,
-            "topics": "orders", "plugin.discovery": "service_load", "offset.lag.max": 0,
-            "offset.storage.partitions": 1, "status.storage.partitions": 1, "sync.group.offsets.enabled": "true",
-            **{f"{task}.interval.seconds": 2 for task in (
-                "sync.group.offsets", "emit.checkpoints", "refresh.groups", "refresh.topics", "sync.topic.configs")}})
+        return write_properties(
+            os.path.join(self.cluster.directory, "mirror.properties"),
+            {
+                "clusters": ",".join(clusters),
+                "kafka->martlet.enabled": "true",
+                "martlet->kafka.enabled": "true",
+                **{f"{name}.bootstrap.servers": cluster.bootstrap for name, cluster in clusters.items()},
+                **{f"{topic}.replication.factor": 1 for topic in (*topics, "config.storage")},
+                "replication.factor": 1,
+                "topics": "orders",
+                "plugin.discovery": "service_load",
+                "offset.lag.max": 0,
+                "offset.storage.partitions": 1,
+                "status.storage.partitions": 1,
+                "sync.group.offsets.enabled": "true",
+                **{
+                    f"{task}.interval.seconds": 2
+                    for task in (
+                        "sync.group.offsets",
+                        "emit.checkpoints",
+                        "refresh.groups",
+                        "refresh.topics",
+                        "sync.topic.configs",
+                    )
+                },
+            },
+        )
 
     def check_mirror(self, source, target, topic):
         def contents(cluster, name):
-            return [(partition, m.key(), m.value(), m.headers(), m.timestamp())
-                    for partition in range(2) for m in read_partition(cluster.client, name, partition)]
+            return [
+                (partition, m.key(), m.value(), m.headers(), m.timestamp())
+                for partition in range(2)
+                for m in read_partition(cluster.client, name, partition)
+            ]
 
         self.wait(f"the topic {topic}", lambda: any(name == topic for name, _ in target.partitions()))
         expected = contents(source, "orders")
         self.wait(f"the records of {topic}", lambda: contents(target, topic) == expected)
-        self.wait(f"the configs of {topic}", lambda: "max.message.bytes=500000" in target.tool(
-            "topics", "--describe", "--topic", topic).stdout)
-        self.wait(f"the group offset in {topic}", lambda: [topic, "0", "50"] in (
-            line.split()[1:4] for line in
-            target.tool("consumer-groups", "--describe", "--group", "billing", check=False).stdout.splitlines()))
+        self.wait(
+            f"the configs of {topic}",
+            lambda: "max.message.bytes=500000" in target.tool("topics", "--describe", "--topic", topic).stdout,
+        )
+        self.wait(
+            f"the group offset in {topic}",
+            lambda: (
+                [topic, "0", "50"]
+                in (
+                    line.split()[1:4]
+                    for line in target.tool(
+                        "consumer-groups", "--describe", "--group", "billing", check=False
+                    ).stdout.splitlines()
+                )
+            ),
+        )

@@ -25,8 +25,12 @@ class ColdSwap(InteropTest):
 
     def test_kafka_to_martlet_and_back_with_the_record_versions_of_an_older_release(self):
         self.swap_and_swap_back(
-            KAFKA, MixedNode.terminate,
-            "--release-version=3.7", "--feature=group.version=1", "--feature=share.version=1")
+            KAFKA,
+            MixedNode.terminate,
+            "--release-version=3.7",
+            "--feature=group.version=1",
+            "--feature=share.version=1",
+        )
 
     def swap_and_swap_back(self, first, stop, *format_arguments, **options):
         self.cluster = self.own(SingleNode(**options))
@@ -47,6 +51,7 @@ class ColdSwap(InteropTest):
 
     def state(self, data):
         """Reads the state with Kafka's tools, whichever implementation runs."""
+
         def tool(*arguments):
             return self.cluster.tool(*arguments, implementation=KAFKA).stdout
 
@@ -54,10 +59,20 @@ class ColdSwap(InteropTest):
             return " ".join(word for column, word in enumerate(line.split()) if column != 7)
 
         describe = f"transactions describe --transactional-id {data.transactions}"
-        state = read_state(self.cluster.client, tool, [
-            describe, "transactions list", "features describe", "cluster cluster-id",
-            *(f"transactions describe-producers --topic {topic} --partition 0"
-              for topic in (data.appended, data.transactions))])
+        state = read_state(
+            self.cluster.client,
+            tool,
+            [
+                describe,
+                "transactions list",
+                "features describe",
+                "cluster cluster-id",
+                *(
+                    f"transactions describe-producers --topic {topic} --partition 0"
+                    for topic in (data.appended, data.transactions)
+                ),
+            ],
+        )
         state[describe] = list(map(without_duration, state[describe]))
         # A feature's supported range belongs to the implementation, and its epoch is a metadata offset.
         levels = re.findall(r"Feature: (\S+) .*?FinalizedVersionLevel: (\S+)", " ".join(state["features describe"]))
@@ -69,24 +84,50 @@ class ColdSwap(InteropTest):
         client = self.cluster.client
         data.send(data.idempotent, data.appended, [{"value": "after"}])
         producers = self.cluster.tool(
-            "transactions", "describe-producers", "--topic", data.appended, "--partition", "0").stdout
+            "transactions", "describe-producers", "--topic", data.appended, "--partition", "0"
+        ).stdout
         # An epoch bump would show that the broker had rejected the producer's next sequence number.
         self.assertEqual([(row[1], row[3]) for row in map(str.split, producers.splitlines()[1:])], [("0", "3")])
         data.transactional.commit_transaction(TIMEOUT)
         for partition in range(2):
-            wait_until("the records of the open transaction", lambda: [b"committed", b"committed", b"open"] == [
-                message.value() for message in read_partition(client, data.transactions, partition)])
-        wait_until("the offset of the open transaction", lambda: [data.records, "0", "3"] in (
-            line.split()[1:4] for line in
-            self.cluster.tool("consumer-groups", "--describe", "--group", data.transactions).stdout.splitlines()))
+            wait_until(
+                "the records of the open transaction",
+                lambda: (
+                    [b"committed", b"committed", b"open"]
+                    == [message.value() for message in read_partition(client, data.transactions, partition)]
+                ),
+            )
+        wait_until(
+            "the offset of the open transaction",
+            lambda: (
+                [data.records, "0", "3"]
+                in (
+                    line.split()[1:4]
+                    for line in self.cluster.tool(
+                        "consumer-groups", "--describe", "--group", data.transactions
+                    ).stdout.splitlines()
+                )
+            ),
+        )
 
     def check_login_and_acls(self, data):
-        login = {"bootstrap.servers": self.cluster.sasl_address, "security.protocol": "SASL_PLAINTEXT", "log_level": 0,
-                 "sasl.mechanism": "SCRAM-SHA-256", "sasl.username": data.name, "sasl.password": f"{data.name}-secret"}
+        login = {
+            "bootstrap.servers": self.cluster.sasl_address,
+            "security.protocol": "SASL_PLAINTEXT",
+            "log_level": 0,
+            "sasl.mechanism": "SCRAM-SHA-256",
+            "sasl.username": data.name,
+            "sasl.password": f"{data.name}-secret",
+        }
         admin = AdminClient(login)
         self.assertEqual(
-            set(admin.list_topics(timeout=TIMEOUT).topics), {data.records, data.appended, f"{data.name}-compacted"})
+            set(admin.list_topics(timeout=TIMEOUT).topics), {data.records, data.appended, f"{data.name}-compacted"}
+        )
         errors = []
         intruder = AdminClient({**login, "sasl.password": "wrong", "error_cb": errors.append})
-        wait_until("the rejection of a wrong password", lambda: intruder.poll(0.1) is not None and any(
-            error.code() == KafkaError._AUTHENTICATION for error in errors))
+        wait_until(
+            "the rejection of a wrong password",
+            lambda: (
+                intruder.poll(0.1) is not None and any(error.code() == KafkaError._AUTHENTICATION for error in errors)
+            ),
+        )

@@ -41,14 +41,26 @@ class ConnectPlugins(unittest.TestCase):
         cases = [*connect_cases.fixed_cases(), *map(connect_cases.random_case, seeds)]
         with tempfile.TemporaryDirectory() as directory:
             results = os.path.join(directory, "results.jsonl")
-            subprocess.run([*distribution.program("ConnectPipeline", log_level="OFF"), results], text=True, check=True,
-                           input="".join(json.dumps(case) + "\n" for case in cases), timeout=TIMEOUT)
+            subprocess.run(
+                [*distribution.program("ConnectPipeline", log_level="OFF"), results],
+                text=True,
+                check=True,
+                input="".join(json.dumps(case) + "\n" for case in cases),
+                timeout=TIMEOUT,
+            )
             with open(results, encoding="utf-8") as file:
                 lines = file.readlines()
             self.assertEqual(len(lines), len(cases))
             command = shlex.split(os.environ.get("MARTLET_SWIFT_TEST", "swift test --filter KafkaComparisonTests"))
-            swift = subprocess.run(command, cwd=ROOT, env={**os.environ, "MARTLET_CONNECT_CASES": results}, text=True,
-                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=TIMEOUT)
+            swift = subprocess.run(
+                command,
+                cwd=ROOT,
+                env={**os.environ, "MARTLET_CONNECT_CASES": results},
+                text=True,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                timeout=TIMEOUT,
+            )
             self.assertEqual(swift.returncode, 0, swift.stdout[-20_000:])
             self.assertRegex(swift.stdout, r"Test run with 2 tests .*passed")
             if os.environ.get("MARTLET_CONNECT_RECORD"):

@@ -23,9 +23,14 @@ def kafka_worker(script):
 
 class WorkerTakeover(unittest.TestCase):
     def setUp(self):
-        self.cluster = Cluster(1, group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1,
-                               transaction_state_log_num_partitions=1, transaction_state_log_replication_factor=1,
-                               transaction_state_log_min_isr=1)
+        self.cluster = Cluster(
+            1,
+            group_initial_rebalance_delay_ms=0,
+            offsets_topic_num_partitions=1,
+            transaction_state_log_num_partitions=1,
+            transaction_state_log_replication_factor=1,
+            transaction_state_log_min_isr=1,
+        )
         self.addCleanup(self.cluster.stop)
         self.cluster.start(timeout=120)
         self.directory = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-connect-"))
@@ -47,16 +52,31 @@ class WorkerTakeover(unittest.TestCase):
 
     def test_standalone_workers_read_each_others_offsets_file(self):
         for command in kafka_worker("connect-standalone"), None, kafka_worker("connect-standalone"):
-            worker = self.start(StandaloneWorker(self.cluster, self.directory, self.cluster.port_base + 60, command,
-                                                 file_connector_directories=self.directory,
-                                                 plugin_discovery="service_load"))
+            worker = self.start(
+                StandaloneWorker(
+                    self.cluster,
+                    self.directory,
+                    self.cluster.port_base + 60,
+                    command,
+                    file_connector_directories=self.directory,
+                    plugin_discovery="service_load",
+                )
+            )
             worker.create("in", self.source)
             self.copy_a_line(worker)
             worker.terminate()
 
     def test_the_tool_manages_kafkas_worker_which_ignores_the_progress_in_a_status(self):
-        worker = self.start(distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60, "g",
-                                               kafka_worker("connect-distributed"), plugin_discovery="service_load"))
+        worker = self.start(
+            distributed_worker(
+                self.cluster,
+                self.directory,
+                self.cluster.port_base + 60,
+                "g",
+                kafka_worker("connect-distributed"),
+                plugin_discovery="service_load",
+            )
+        )
 
         def connect(*words):
             return run("connect", "--url", worker.url, *words, timeout=300).stdout
@@ -69,8 +89,15 @@ class WorkerTakeover(unittest.TestCase):
         self.assertIn("FileStreamSinkConnector", connect("plugins"))
         self.assertIn("is valid", connect("dry-run", self.input + ".json"))
 
-        status = {"state": "RUNNING", "trace": None, "worker_id": "other:1", "generation": 99, "version": "1",
-                  "retrying": "The database is down.", "progress": {"activity": "snapshot", "completed": 1}}
+        status = {
+            "state": "RUNNING",
+            "trace": None,
+            "worker_id": "other:1",
+            "generation": 99,
+            "version": "1",
+            "retrying": "The database is down.",
+            "progress": {"activity": "snapshot", "completed": 1},
+        }
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "partitioner": "murmur2"})
         producer.produce("g-status", json.dumps(status), "status-task-in-0")
         self.assertEqual(producer.flush(120), 0)
@@ -88,26 +115,48 @@ class WorkerTakeover(unittest.TestCase):
         self.take_over("eager")
 
     def take_over(self, protocol):
-        settings = {"exactly_once_source_support": "enabled", "plugin_discovery": "service_load",
-                    "scheduled_rebalance_max_delay_ms": 0, "connect_protocol": protocol}
+        settings = {
+            "exactly_once_source_support": "enabled",
+            "plugin_discovery": "service_load",
+            "scheduled_rebalance_max_delay_ms": 0,
+            "connect_protocol": protocol,
+        }
         kafka, martlet = (
-            distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, "g", command,
-                               **settings)
-            for number, command in enumerate([kafka_worker("connect-distributed"), None]))
+            distributed_worker(
+                self.cluster, self.directory, self.cluster.port_base + 60 + number, "g", command, **settings
+            )
+            for number, command in enumerate([kafka_worker("connect-distributed"), None])
+        )
         self.start(kafka).create("in", self.source)
         self.copy_a_line(kafka)
         # Each implementation is the leader once, while the other one joins, forwards a request and runs a connector.
         for leader, follower, sink in (kafka, martlet, "first"), (martlet, kafka, "second"):
             self.start(follower)
-            config = {"connector.class": "FileStreamSink", "file": self.output + sink, "topics": "lines", **STRINGS,
-                      "consumer.override.isolation.level": "read_committed"}
-            eventually(lambda: follower.request("PUT", f"/connectors/{sink}/config", config)[0] in (200, 201),
-                       follower.log)
-            eventually(lambda: lines_of(self.output + sink) == self.lines, lambda: leader.log() + follower.log(),
-                       timeout=300)
-            eventually(lambda: len({status["status"]["connector"]["worker_id"] for status in
-                                    leader.request("GET", "/connectors?expand=status")[1].values()}) == 2,
-                       "a rebalance")
+            config = {
+                "connector.class": "FileStreamSink",
+                "file": self.output + sink,
+                "topics": "lines",
+                **STRINGS,
+                "consumer.override.isolation.level": "read_committed",
+            }
+            eventually(
+                lambda: follower.request("PUT", f"/connectors/{sink}/config", config)[0] in (200, 201), follower.log
+            )
+            eventually(
+                lambda: lines_of(self.output + sink) == self.lines, lambda: leader.log() + follower.log(), timeout=300
+            )
+            eventually(
+                lambda: (
+                    len(
+                        {
+                            status["status"]["connector"]["worker_id"]
+                            for status in leader.request("GET", "/connectors?expand=status")[1].values()
+                        }
+                    )
+                    == 2
+                ),
+                "a rebalance",
+            )
             leader.terminate()
             self.copy_a_line(follower)
             eventually(lambda: states(follower, sink) == ["RUNNING"] * 2, follower.log)

@@ -30,8 +30,10 @@ class Takeover(test_postgres_capture.CaptureTestCase):
         for number, worker in enumerate((java, martlet, java, martlet)):
             worker.start().create(self.name, self.config)
             self.assert_converges()
-            self.sql(f"UPDATE items SET version = {2 * number + 1} WHERE id % 2 = 0;"
-                     f"DELETE FROM items WHERE id = {number + 1}")
+            self.sql(
+                f"UPDATE items SET version = {2 * number + 1} WHERE id % 2 = 0;"
+                f"DELETE FROM items WHERE id = {number + 1}"
+            )
             self.assert_converges()
             worker.terminate()
             eventually(lambda: self.slot("active") == "f", "the slot to be released")

@@ -17,6 +17,7 @@ class BridgedMixedCluster(BridgedCluster, MixedCluster):
 
 def in_namespaces(test):
     """Runs a test in a child process that has network and mount namespaces of its own."""
+
     @functools.wraps(test)
     def wrapper(self):
         if os.environ.get("MARTLET_TEST_ISOLATED"):
@@ -25,8 +26,12 @@ def in_namespaces(test):
             self.skipTest(reason)
         child = subprocess.run(
             [*ISOLATED, sys.executable, os.path.abspath(__file__), f"{type(self).__name__}.{test.__name__}"],
-            env={**os.environ, "MARTLET_TEST_ISOLATED": "1"}, stderr=subprocess.PIPE, text=True)
+            env={**os.environ, "MARTLET_TEST_ISOLATED": "1"},
+            stderr=subprocess.PIPE,
+            text=True,
+        )
         self.assertEqual(child.returncode, 0, child.stderr)
+
     return wrapper
 
 
@@ -87,14 +92,25 @@ class MixedFaults(InteropTest):
         for node in self.victims():
             # The first directory holds the metadata log.
             directory = node.log_dirs[1]
-            replicas = {name for name in os.listdir(directory) if name.rsplit("-", 1)[0] in (
-                "idempotent", "transactions", "java-transactions")}
+            replicas = {
+                name
+                for name in os.listdir(directory)
+                if name.rsplit("-", 1)[0] in ("idempotent", "transactions", "java-transactions")
+            }
             self.assertTrue(replicas, f"{directory} has no replica under load")
             os.rename(directory, f"{directory}.failed")
             open(directory, "w").close()
-            wait_until(f"{node} to leave the ISRs of {replicas}", lambda: replicas <= {
-                f"{topic}-{partition.id}" for topic, partition in self.cluster.partitions()
-                if node.number not in partition.isrs})
+            wait_until(
+                f"{node} to leave the ISRs of {replicas}",
+                lambda: (
+                    replicas
+                    <= {
+                        f"{topic}-{partition.id}"
+                        for topic, partition in self.cluster.partitions()
+                        if node.number not in partition.isrs
+                    }
+                ),
+            )
             # A Kafka leader holds its high watermark for a replica that has just left the ISR on a live broker, and
             # advances it only after the next write. A transaction coordinator can therefore stall until the restart.
             self.workload.idempotent.wait_each_partition(TIMEOUT)

@@ -18,8 +18,12 @@ class Takeover(InteropTest):
         self.source = self.cluster = self.own(MixedCluster(1)).start(KAFKA)
         self.target = self.own(MixedCluster(1, port_base=PORT_BASE + 10)).start(MARTLET)
         self.a, self.b = Site(self.source.bootstrap), Site(self.target.bootstrap)
-        self.settings = {**flow_settings(self.source.bootstrap, self.target.bootstrap), "topics": "orders",
-                         "A.plugin.discovery": "service_load", "B.plugin.discovery": "service_load"}
+        self.settings = {
+            **flow_settings(self.source.bootstrap, self.target.bootstrap),
+            "topics": "orders",
+            "A.plugin.discovery": "service_load",
+            "B.plugin.discovery": "service_load",
+        }
         self.source.create_topic("orders", 1)
         # The deleted records make the offsets of the two clusters differ by 1,000.
         self.a.produce("orders", [-1] * 1000)
@@ -28,8 +32,9 @@ class Takeover(InteropTest):
         self.count = 0
 
     def kafka_node(self, settings):
-        return MirrorMaker(self, settings, command=distribution.java(
-            distribution.main_class("connect-mirror-maker"), heap="384m"))
+        return MirrorMaker(
+            self, settings, command=distribution.java(distribution.main_class("connect-mirror-maker"), heap="384m")
+        )
 
     def mirror_more(self, node):
         """Writes 300 records, and waits until their copies and the offset of a group that has read them arrive."""
@@ -49,8 +54,12 @@ class Takeover(InteropTest):
         self.assertEqual(martlet.terminate(), 0)
         self.assertEqual(self.connector_records(), connectors, "both derive the same settings from the file")
 
-        translated = subprocess.run([*distribution.program("TranslateOffsets", log_level="OFF"), self.target.bootstrap,
-                                     "A", "billing"], capture_output=True, text=True, timeout=300)
+        translated = subprocess.run(
+            [*distribution.program("TranslateOffsets", log_level="OFF"), self.target.bootstrap, "A", "billing"],
+            capture_output=True,
+            text=True,
+            timeout=300,
+        )
         self.assertEqual(translated.stdout, "hops 1\nA.orders-0 600\n", translated.stderr)
         self.compare_formatters()
         self.mirror_more(kafka.start())
@@ -59,30 +68,54 @@ class Takeover(InteropTest):
         return [m.key() for m in self.b.read("mm2-configs.A.internal") if m.key().startswith(b"connector-")]
 
     def compare_formatters(self):
-        for site, topic, formatter in ((self.a, "mm2-offset-syncs.B.internal", "OffsetSyncFormatter"),
-                                       (self.b, "A.checkpoints.internal", "CheckpointFormatter"),
-                                       (self.b, "heartbeats", "HeartbeatFormatter")):
+        for site, topic, formatter in (
+            (self.a, "mm2-offset-syncs.B.internal", "OffsetSyncFormatter"),
+            (self.b, "A.checkpoints.internal", "CheckpointFormatter"),
+            (self.b, "heartbeats", "HeartbeatFormatter"),
+        ):
             count = len(site.read(topic))
-            arguments = ["--bootstrap-server", site.client["bootstrap.servers"], "--topic", topic, "--partition", "0",
-                         "--offset", "0", "--max-messages", str(count), "--formatter", FORMATTERS + formatter]
+            arguments = [
+                "--bootstrap-server",
+                site.client["bootstrap.servers"],
+                "--topic",
+                topic,
+                "--partition",
+                "0",
+                "--offset",
+                "0",
+                "--max-messages",
+                str(count),
+                "--formatter",
+                FORMATTERS + formatter,
+            ]
             printed = subprocess.run(
                 [*distribution.java(distribution.main_class("kafka-console-consumer"), log_level="OFF"), *arguments],
-                capture_output=True, text=True, timeout=300).stdout
+                capture_output=True,
+                text=True,
+                timeout=300,
+            ).stdout
             self.assertEqual(len(printed.splitlines()), count)
             self.assertEqual(run("console-consumer", *arguments).stdout, printed)
 
     def test_nodes_are_replaced_one_by_one_with_exactly_once_support(self):
         def settings(number):
-            return {**self.settings, "B.exactly.once.source.support": "enabled", "tasks.max": 2,
-                    "B->A.emit.heartbeats.enabled": "false", "A.consumer.isolation.level": "read_committed",
-                    "B.scheduled.rebalance.max.delay.ms": 0, "dedicated.mode.enable.internal.rest": "true",
-                    "listeners": f"http://127.0.0.1:{PORT_BASE + 60 + number}"}
+            return {
+                **self.settings,
+                "B.exactly.once.source.support": "enabled",
+                "tasks.max": 2,
+                "B->A.emit.heartbeats.enabled": "false",
+                "A.consumer.isolation.level": "read_committed",
+                "B.scheduled.rebalance.max.delay.ms": 0,
+                "dedicated.mode.enable.internal.rest": "true",
+                "listeners": f"http://127.0.0.1:{PORT_BASE + 60 + number}",
+            }
 
         def mirror(node):
             self.a.produce("orders", range(self.count, self.count + 300))
             self.count += 300
             node.wait("the copies", lambda: self.count - 1 in self.b.numbers("A.orders"))
             self.assertEqual(self.b.numbers("A.orders"), list(range(self.count)))
+
         kafka, martlet = self.kafka_node(settings(0)), MirrorMaker(self, settings(1))
         mirror(kafka.start())
         martlet.start().wait_for_log("connectorStarting")

@@ -24,12 +24,13 @@ class MixedCordoning(InteropTest):
 
         self.assertIn("cordoned", create().stderr + create().stdout)
         cordoned, usable = cluster.brokers[0].log_dirs
-        cluster.tool("configs", "--alter", "--broker", "1", "--add-config", f"cordoned.log.dirs={cordoned}",
-                     implementation=KAFKA)
+        cluster.tool(
+            "configs", "--alter", "--broker", "1", "--add-config", f"cordoned.log.dirs={cordoned}", implementation=KAFKA
+        )
         wait_until("the controller to accept a topic", lambda: create().returncode == 0)
 
         def directories():
-            described, = json.loads(cluster.tool("log-dirs", "--describe", "--json").stdout)["brokers"]
+            (described,) = json.loads(cluster.tool("log-dirs", "--describe", "--json").stdout)["brokers"]
             return {entry["path"]: (entry["isCordoned"], len(entry["partitions"])) for entry in described["logDirs"]}
 
         wait_until("all replicas", lambda: sum(count for _, count in directories().values()) == 4)

@@ -22,8 +22,12 @@ class QuorumRecovery(InteropTest):
         return nodes
 
     def wait_for_topic(self, node):
-        wait_until(f"{node} to name a leader of the topic", lambda: any(
-            topic == "orders" and partition.leader > 0 for topic, partition in self.cluster.partitions(node)))
+        wait_until(
+            f"{node} to name a leader of the topic",
+            lambda: any(
+                topic == "orders" and partition.leader > 0 for topic, partition in self.cluster.partitions(node)
+            ),
+        )
 
     def test_kafka_starts_as_the_only_voter_of_a_recovered_quorum(self):
         survivor, *_ = self.begin(MARTLET)

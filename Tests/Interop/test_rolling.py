@@ -62,8 +62,11 @@ class RollingReplacement(InteropTest):
         status = self.migrate("status", *selection, "--wait", str(TIMEOUT // 2))
         self.assertEqual(
             {node["id"]: (",".join(node["roles"]), node["implementation"]) for node in status["nodes"]},
-            {number: (node.properties["process.roles"], node.implementation.lower())
-             for number, node in self.cluster.nodes.items()})
+            {
+                number: (node.properties["process.roles"], node.implementation.lower())
+                for number, node in self.cluster.nodes.items()
+            },
+        )
 
     def assert_peer_is_not_safe_to_stop(self, stopped):
         """Checks that `migrate status` does not allow a second node with the same role to stop."""

@@ -26,17 +26,25 @@ def variants(case):
     for operator in case["operators"]:
         name, windows, store = operator["op"], operator.get("windows", {}), operator.get("store", {})
         found |= {(name, field, operator.get(field)) for field in ("type", "function", "pattern", "nulls", "rekey")}
-        found |= {(name, windows.get("kind"), windows.get("onClose")), (name, "versioned", "history" in store),
-                  (name, "grace", "grace" in operator), (name, "cache", case["cache"]),
-                  (name, "optimize", case["optimize"]), (name, "named", "name" in operator)}
+        found |= {
+            (name, windows.get("kind"), windows.get("onClose")),
+            (name, "versioned", "history" in store),
+            (name, "grace", "grace" in operator),
+            (name, "cache", case["cache"]),
+            (name, "optimize", case["optimize"]),
+            (name, "named", "name" in operator),
+        }
     return found
 
 
 def record(lines):
     """Saves the cases that cover the most new variants per byte, and then others up to the size limit."""
     cases = {line: json.loads(line) for line in lines}
-    pending = {line: variants(case) for line, case in cases.items()
-               if len(steps := case["expected"].get("steps", [])) == len(case["steps"]) and any(steps)}
+    pending = {
+        line: variants(case)
+        for line, case in cases.items()
+        if len(steps := case["expected"].get("steps", [])) == len(case["steps"]) and any(steps)
+    }
     chosen, covered = [], set()
     while pending:
         line = max(pending, key=lambda line: len(pending[line] - covered) / len(line))
@@ -54,8 +62,14 @@ class StreamsDSL(unittest.TestCase):
         with tempfile.TemporaryDirectory() as directory:
             results = os.path.join(directory, "results.jsonl")
             cases = "".join(json.dumps(streams_cases.generate(seed)) + "\n" for seed in seeds)
-            subprocess.run([*distribution.program("StreamsInterpreter", log_level="OFF"), results, directory],
-                           input=cases, text=True, stdout=subprocess.DEVNULL, check=True, timeout=TIMEOUT)
+            subprocess.run(
+                [*distribution.program("StreamsInterpreter", log_level="OFF"), results, directory],
+                input=cases,
+                text=True,
+                stdout=subprocess.DEVNULL,
+                check=True,
+                timeout=TIMEOUT,
+            )
             with open(results) as file:
                 lines = file.readlines()
             # Kafka rejects some topologies and fails on some inputs. Those cases are compared up to the failure.
@@ -63,8 +77,15 @@ class StreamsDSL(unittest.TestCase):
             self.assertEqual(len(lines), len(seeds))
             self.assertLess(len(failed), len(seeds) / 10)
             command = shlex.split(os.environ.get("MARTLET_SWIFT_TEST", "swift test --filter DifferentialTests"))
-            swift = subprocess.run(command, cwd=ROOT, env={**os.environ, "MARTLET_STREAMS_CASES": results}, text=True,
-                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=TIMEOUT)
+            swift = subprocess.run(
+                command,
+                cwd=ROOT,
+                env={**os.environ, "MARTLET_STREAMS_CASES": results},
+                text=True,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                timeout=TIMEOUT,
+            )
             self.assertEqual(swift.returncode, 0, swift.stdout[-20_000:])
             self.assertRegex(swift.stdout, r"Test run with 2 tests .*passed")
             if os.environ.get("MARTLET_STREAMS_RECORD"):

@@ -27,16 +27,23 @@ class Takeover(ApplicationCase):
         if distribution.release() < (4, 2):
             self.skipTest("The streams protocol needs Kafka 4.2.")
         properties = {
-            "application.id": self.name, "bootstrap.servers": self.cluster.bootstrap, "state.dir": self.directory,
-            "processing.guarantee": "exactly_once_v2", "statestore.cache.max.bytes": 0,
-            **{key.replace("_", "."): value for key, value in settings.items()}}
+            "application.id": self.name,
+            "bootstrap.servers": self.cluster.bootstrap,
+            "state.dir": self.directory,
+            "processing.guarantee": "exactly_once_v2",
+            "statestore.cache.max.bytes": 0,
+            **{key.replace("_", "."): value for key, value in settings.items()},
+        }
         java = {"group.protocol": protocol}
         if protocol == "classic":
             java |= {"consumer.session.timeout.ms": SESSION_TIMEOUT_MS, "consumer.heartbeat.interval.ms": 500}
         internal_topics = None
         for phase, language in enumerate(PHASES):
-            self.instance = Instance(workload, properties) if language == SWIFT else Instance(
-                workload, properties | java, distribution.program("StreamsWorkloads", log_level="WARN"))
+            self.instance = (
+                Instance(workload, properties)
+                if language == SWIFT
+                else Instance(workload, properties | java, distribution.program("StreamsWorkloads", log_level="WARN"))
+            )
             self.addCleanup(self.instance.kill)
             self.instance.wait_line("state running")
             yield phase
@@ -47,12 +54,18 @@ class Takeover(ApplicationCase):
             self.assertEqual(topics, internal_topics)
 
     def group_is_empty(self):
-        return any([self.name, "Empty"] == line.split()[:2] for tool in ("consumer-groups", "streams-groups")
-                   for line in self.cluster.tool(tool, "--list", "--state").stdout.splitlines())
+        return any(
+            [self.name, "Empty"] == line.split()[:2]
+            for tool in ("consumer-groups", "streams-groups")
+            for line in self.cluster.tool(tool, "--list", "--state").stdout.splitlines()
+        )
 
     def results(self):
-        return [(record.key().decode(), record.value().decode()) for partition in range(2)
-                for record in read_partition(self.cluster.client, f"{self.name}-out", partition)]
+        return [
+            (record.key().decode(), record.value().decode())
+            for partition in range(2)
+            for record in read_partition(self.cluster.client, f"{self.name}-out", partition)
+        ]
 
     def count_words(self, protocol):
         self.create("in", "out")

@@ -112,7 +112,8 @@ features upgrade --feature no.such.feature=1
 
 # Kafka prints the rows of these commands in the order of a hash table. Martlet sorts them.
 UNORDERED = re.compile(
-    r"topics --describe|groups --list|--reset-offsets|acls |configs --describe --entity-type|log-dirs|--deep-iteration")
+    r"topics --describe|groups --list|--reset-offsets|acls |configs --describe --entity-type|log-dirs|--deep-iteration"
+)
 # For these failures, Martlet's exit status is 1 and Kafka's is 0. See docs/differences-from-kafka.md.
 STRICTER_STATUS = re.compile(r"configs --describe --topic missing|groups --(describe|delete) --group missing")
 # These failures are worded differently. The output of both tools must contain the given text.
@@ -129,6 +130,7 @@ OWN_WORDING = {
 
 def in_order(lines):
     """Sorts lines, the configs within a topic's line, and the objects within a line of JSON."""
+
     def sort_line(line):
         if line.startswith("{"):
             return json.dumps(sort_json(json.loads(line)))

@@ -54,8 +54,14 @@ class Transactions(Client):
         self.committed = []
 
     def run(self):
-        producer = Producer({**self.cluster.client, "transactional.id": self.name, "error_cb": self.on_error,
-                             "transaction.timeout.ms": 300_000})
+        producer = Producer(
+            {
+                **self.cluster.client,
+                "transactional.id": self.name,
+                "error_cb": self.on_error,
+                "transaction.timeout.ms": 300_000,
+            }
+        )
         self.retry(producer.init_transactions)
         number = 0
         while not self.stopping.wait(0.2):
@@ -99,8 +105,18 @@ class JavaTransactions(Client):
         self.log = os.path.join(cluster.directory, f"{topic}.log")
         with open(self.log, "w") as log:
             self.process = subprocess.Popen(
-                [*distribution.program("TransactionalLoad"), cluster.bootstrap, cluster.client_properties, topic,
-                 str(PARTITIONS)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, bufsize=0)
+                [
+                    *distribution.program("TransactionalLoad"),
+                    cluster.bootstrap,
+                    cluster.client_properties,
+                    topic,
+                    str(PARTITIONS),
+                ],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                bufsize=0,
+            )
 
     def run(self):
         with self.process:
@@ -126,8 +142,14 @@ class Group(Client):
     def __init__(self, cluster, topic, protocol):
         super().__init__(f"{protocol}-group")
         self.topic = topic
-        self.settings = {**cluster.client, "group.id": self.name, "group.protocol": protocol, "error_cb": self.on_error,
-                         "enable.auto.commit": False, "auto.offset.reset": "earliest"}
+        self.settings = {
+            **cluster.client,
+            "group.id": self.name,
+            "group.protocol": protocol,
+            "error_cb": self.on_error,
+            "enable.auto.commit": False,
+            "auto.offset.reset": "earliest",
+        }
         # By partition: the offset after the highest one that was read, and the highest acknowledged commit.
         self.read = collections.Counter()
         self.committed = collections.Counter()
@@ -154,14 +176,16 @@ class Group(Client):
             if not self.committed[partition] <= offset <= self.read[partition]:
                 raise AssertionError(
                     f"received offset {offset} of partition {partition} after reading up to {self.read[partition]} "
-                    f"and committing {self.committed[partition]}")
+                    f"and committing {self.committed[partition]}"
+                )
             self.read[partition] = max(self.read[partition], offset + 1)
             positions[partition] = offset + 1
         if not positions:
             return
         try:
             results = member.commit(
-                offsets=[TopicPartition(self.topic, *position) for position in positions.items()], asynchronous=False)
+                offsets=[TopicPartition(self.topic, *position) for position in positions.items()], asynchronous=False
+            )
         except KafkaException as error:
             # A commit can fail during a rebalance or a failover. The next commit covers its records.
             self.on_error(error.args[0])
@@ -179,8 +203,14 @@ class ShareGroup(Client):
         self.cluster = cluster
         self.topic = topic
         self.received = set()
-        cluster.tool("configs", "--alter", "--group", self.name, "--add-config",
-                     "share.auto.offset.reset=earliest,share.record.lock.duration.ms=15000")
+        cluster.tool(
+            "configs",
+            "--alter",
+            "--group",
+            self.name,
+            "--add-config",
+            "share.auto.offset.reset=earliest,share.record.lock.duration.ms=15000",
+        )
 
     def run(self):
         member = ShareConsumer({**self.cluster.client, "group.id": self.name})
@@ -205,9 +235,17 @@ class Workload:
             cluster.create_topic(topic, PARTITIONS)
         self.fatal_errors = []
         self.idempotent = checker.Load(
-            cluster.bootstrap, "idempotent", PARTITIONS, rate=60, **cluster.client, **{
-                "message.timeout.ms": 600_000, "linger.ms": 50,
-                "error_cb": lambda error: error.fatal() and self.fatal_errors.append(str(error))}).start()
+            cluster.bootstrap,
+            "idempotent",
+            PARTITIONS,
+            rate=60,
+            **cluster.client,
+            **{
+                "message.timeout.ms": 600_000,
+                "linger.ms": 50,
+                "error_cb": lambda error: error.fatal() and self.fatal_errors.append(str(error)),
+            },
+        ).start()
         self.java = JavaTransactions(cluster, "java-transactions")
         self.transactions = [Transactions(cluster, "transactions"), self.java]
         self.groups = [Group(cluster, "idempotent", protocol) for protocol in ("classic", "consumer")]
@@ -229,6 +267,7 @@ class Workload:
 
     def wait_for_progress(self):
         """Waits until every client has completed new work on every partition."""
+
         def wait(what, condition):
             wait_until(what, lambda: self.assert_no_client_failed() or condition())
 
@@ -247,11 +286,14 @@ class Workload:
         self.wait_for_progress()
         self.idempotent.stop(TIMEOUT)
         for group in self.groups:
-            wait_until(f"{group.name} to read all records",
-                       lambda: group.problems or group.read == self.idempotent.sent)
+            wait_until(
+                f"{group.name} to read all records", lambda: group.problems or group.read == self.idempotent.sent
+            )
         for group in self.share_groups:
-            wait_until(f"{group.name} to receive all records",
-                       lambda: group.problems or len(group.received) == self.idempotent.sent.total())
+            wait_until(
+                f"{group.name} to receive all records",
+                lambda: group.problems or len(group.received) == self.idempotent.sent.total(),
+            )
         for client in self.clients:
             client.stop()
         self.assert_no_client_failed()
@@ -260,8 +302,13 @@ class Workload:
             for partition in range(PARTITIONS):
                 records = read_partition(self.cluster.client, client.name, partition, "read_uncommitted")
                 self.test.assertGreater(len(records), len(client.committed), "no aborted record is in the log")
-                wait_until(f"the last marker of {client.name}", lambda: str(client.committed[-1]).encode() in (
-                    record.value() for record in read_partition(self.cluster.client, client.name, partition)))
+                wait_until(
+                    f"the last marker of {client.name}",
+                    lambda: (
+                        str(client.committed[-1]).encode()
+                        in (record.value() for record in read_partition(self.cluster.client, client.name, partition))
+                    ),
+                )
                 records = read_partition(self.cluster.client, client.name, partition)
                 self.test.assertEqual([int(record.value()) for record in records], client.committed, client.name)
         self.test.assertEqual(self.group_offsets(self.java.name, self.java.name)[0], self.java.committed[-1])
@@ -270,8 +317,10 @@ class Workload:
                 self.test.assertGreaterEqual(offset, group.committed[partition], group.name)
         self.cluster.assert_kafka_read_all_records()
         wait_until("identical replicas", lambda: self.cluster.tool("verify", check=False).returncode == 0)
-        progress(f"Verified {counts['acknowledged']} idempotent records and "
-                 f"{sum(len(client.committed) for client in self.transactions)} committed transactions.")
+        progress(
+            f"Verified {counts['acknowledged']} idempotent records and "
+            f"{sum(len(client.committed) for client in self.transactions)} committed transactions."
+        )
 
     def group_offsets(self, group, topic):
         consumer = Consumer({**self.cluster.client, "group.id": group})

@@ -75,11 +75,28 @@ class Mutant:
 
 def copy_tree():
     """Updates the copy of the source tree. Unchanged files are not touched, so that they are not recompiled."""
-    listed = subprocess.run(
-        ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard",
-         "Package.swift", "Sources", "Tests", "docs/examples/streams", "docs/examples/connect-worker/CounterWorker"],
-        cwd=TOP, capture_output=True, check=True,
-    ).stdout.decode().split("\0")
+    listed = (
+        subprocess.run(
+            [
+                "git",
+                "ls-files",
+                "-z",
+                "--cached",
+                "--others",
+                "--exclude-standard",
+                "Package.swift",
+                "Sources",
+                "Tests",
+                "docs/examples/streams",
+                "docs/examples/connect-worker/CounterWorker",
+            ],
+            cwd=TOP,
+            capture_output=True,
+            check=True,
+        )
+        .stdout.decode()
+        .split("\0")
+    )
     wanted = {name for name in listed if name and (TOP / name).is_file()}
     for path in [p for p in TREE.rglob("*") if p.is_file()]:
         if str(path.relative_to(TREE)) not in wanted:
@@ -93,9 +110,21 @@ def copy_tree():
 
 
 def build(mutant, prefix):
-    command = [*prefix, "swift", "build", "-c", "release", "--static-swift-stdlib",
-               "--product", "simulate",
-               "--package-path", str(TREE), "--scratch-path", str(WORK / "build"), *FILE_BY_FILE]
+    command = [
+        *prefix,
+        "swift",
+        "build",
+        "-c",
+        "release",
+        "--static-swift-stdlib",
+        "--product",
+        "simulate",
+        "--package-path",
+        str(TREE),
+        "--scratch-path",
+        str(WORK / "build"),
+        *FILE_BY_FILE,
+    ]
     if mutant.patch:
         mutant.apply()
     try:
@@ -137,8 +166,12 @@ class ResultCache:
     def keep(self, mutant):
         with self.lock:
             self.known[self.key(mutant)] = {
-                "mutant": mutant.name, "seed": mutant.seed, "rule": mutant.rule,
-                "passed": mutant.passed, "seconds": mutant.seconds}
+                "mutant": mutant.name,
+                "seed": mutant.seed,
+                "rule": mutant.rule,
+                "passed": mutant.passed,
+                "seconds": mutant.seconds,
+            }
             FOUND.write_text(json.dumps(self.known, indent=1))
 
 
@@ -169,7 +202,8 @@ def run_seeds(mutant, last, prefix, notes, clock):
     command = [*prefix, str(mutant.binary), "--until-failure", *mutant.kind, f"{mutant.passed + 1}-{last}"]
     with open(WORK / f"{mutant.binary.name}.err", "w+") as errors:
         process = subprocess.Popen(
-            command, stdout=subprocess.PIPE, stderr=errors, text=True, env=environment, start_new_session=True)
+            command, stdout=subprocess.PIPE, stderr=errors, text=True, env=environment, start_new_session=True
+        )
         seed, lines = None, []
         try:
             for line in process.stdout:
@@ -278,8 +312,9 @@ def run_all(mutants, last, order, prefix, notes, clock):
 def check_tree(mutants, last, prefix, notes, clock):
     """Returns whether the unmodified tree passes all the seeds that the mutants needed."""
     kinds = sorted({tuple(mutant.kind) for mutant in mutants})
-    return all([
-        check_tree_with([m for m in mutants if tuple(m.kind) == kind], last, prefix, notes, clock) for kind in kinds])
+    return all(
+        [check_tree_with([m for m in mutants if tuple(m.kind) == kind], last, prefix, notes, clock) for kind in kinds]
+    )
 
 
 def check_tree_with(mutants, last, prefix, notes, clock):
@@ -311,8 +346,7 @@ def table(mutants):
 
 
 def options():
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("mutants", nargs="*", metavar="MUTANT")
     parser.add_argument("--seeds", type=int, default=1000, help="the last seed to run (default: 1000)")
     parser.add_argument("--minutes", type=float, help="stop after this time; the next run resumes from there")

@@ -23,8 +23,17 @@ STOP_SECONDS_MAX = 20
 # Private network and process namespaces let jobs use the same ports, and end all processes of a job together with it.
 # The shell is the first process of the namespace, so it reaps orphaned processes.
 ISOLATION = [
-    "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
-    "sh", "-c", 'ip link set lo up && "$@"; exit $?', "sh"]
+    "unshare",
+    "--net",
+    "--pid",
+    "--fork",
+    "--kill-child",
+    "--mount-proc",
+    "sh",
+    "-c",
+    'ip link set lo up && "$@"; exit $?',
+    "sh",
+]
 
 
 @functools.cache
@@ -64,8 +73,12 @@ class Job:
         prefix = ["nice", "-n", "19"] * self.is_background + ISOLATION * bool(self.port_range and can_isolate())
         with open(self.log, "w") as log:
             self.process = subprocess.Popen(
-                prefix + self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                env={**os.environ, "PYTHONUNBUFFERED": "1", **self.environment})
+                prefix + self.command,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env={**os.environ, "PYTHONUNBUFFERED": "1", **self.environment},
+            )
 
     def has_ended(self):
         """Whether the command has ended. Stops a command that has exceeded its time limit."""
@@ -107,8 +120,12 @@ class SwiftTests(Job):
 
     def __init__(self, name, arguments):
         super().__init__(
-            name, ["swift", "test", "--skip-build", *arguments], r"Test run with (?P<count>\d+) tests?\b.*",
-            "Swift tests", MARTLET_WIRE_DUMP=os.path.abspath(WIRE_DUMP))
+            name,
+            ["swift", "test", "--skip-build", *arguments],
+            r"Test run with (?P<count>\d+) tests?\b.*",
+            "Swift tests",
+            MARTLET_WIRE_DUMP=os.path.abspath(WIRE_DUMP),
+        )
 
     def finish(self):
         self.skipped = re.findall(r"(?m)^➜ (?:Test|Suite) (.* skipped\b.*)", self.output())
@@ -127,8 +144,12 @@ class Seeds(Job):
     is_background = True
 
     def __init__(self, selection):
-        super().__init__(f"seeds-{selection.replace(' ', '')}", [SIMULATE, *selection.split()],
-                         r"^\d+ of (?P<count>\d+) seeds failed.*", "seeds")
+        super().__init__(
+            f"seeds-{selection.replace(' ', '')}",
+            [SIMULATE, *selection.split()],
+            r"^\d+ of (?P<count>\d+) seeds failed.*",
+            "seeds",
+        )
 
     def failure_details(self):
         return "\n".join(re.findall(r"(?m)^seed \d+: (?!ok\b)\S.*", self.output())) or super().failure_details()
@@ -140,14 +161,19 @@ class Counts(Job):
     port_range = "integration"
 
     def __init__(self, binary, profile):
-        super().__init__("counts", [PYTHON, "Tests/Bench/counts.py", profile],
-                         MARTLET_BINARY=os.path.abspath(binary), MARTLET_TEST_PORT_BASE=str(PORT_BASE))
+        super().__init__(
+            "counts",
+            [PYTHON, "Tests/Bench/counts.py", profile],
+            MARTLET_BINARY=os.path.abspath(binary),
+            MARTLET_TEST_PORT_BASE=str(PORT_BASE),
+        )
 
 
 def suite_command(suite, binary):
     """Returns the command that runs the integration or conformance tests against `binary`."""
-    return {"integration": ["Tests/Integration/run", binary],
-            "conformance": ["Tests/Conformance/run", binary, PYTHON]}[suite]
+    return {"integration": ["Tests/Integration/run", binary], "conformance": ["Tests/Conformance/run", binary, PYTHON]}[
+        suite
+    ]
 
 
 class ProcessTests(Job):
@@ -158,9 +184,12 @@ class ProcessTests(Job):
         self.report = os.path.abspath(f"{LOGS}/{name}.json")
         self.failures = {}
         super().__init__(
-            name, [*suite_command(suite, binary), "--report", self.report, *arguments],
-            r"^Ran (?P<count>\d+) tests? in .*\n\n.*", f"{suite} tests",
-            MARTLET_TEST_PORT_BASE=str(PORT_BASE + CONFORMANCE_PORT_OFFSET * (suite == "conformance")))
+            name,
+            [*suite_command(suite, binary), "--report", self.report, *arguments],
+            r"^Ran (?P<count>\d+) tests? in .*\n\n.*",
+            f"{suite} tests",
+            MARTLET_TEST_PORT_BASE=str(PORT_BASE + CONFORMANCE_PORT_OFFSET * (suite == "conformance")),
+        )
 
     def start(self):
         with contextlib.suppress(FileNotFoundError):

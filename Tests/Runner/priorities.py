@@ -20,26 +20,48 @@ class Component(typing.NamedTuple):
 COMPONENTS = {
     "broker": Component(
         ("Sources/Core", "Sources/Formats", "Sources/IO", "Sources/Server", "Sources/StateMachines"),
-        ("test_client_failover", "test_client_telemetry", "test_cordoning", "test_follower_fetching",
-         "test_go_and_c_clients", "test_group_racks", "test_idle_followers", "test_java", "test_share_admin",
-         "test_streams_groups", "test_streams_members")),
+        (
+            "test_client_failover",
+            "test_client_telemetry",
+            "test_cordoning",
+            "test_follower_fetching",
+            "test_go_and_c_clients",
+            "test_group_racks",
+            "test_idle_followers",
+            "test_java",
+            "test_share_admin",
+            "test_streams_groups",
+            "test_streams_members",
+        ),
+    ),
     "console": Component(
         ("Sources/Console",),
-        ("test_browser_connect", "test_browser_failover", "test_browser_interaction", "test_browser_platform",
-         "test_browser_scale", "test_console_api")),
+        (
+            "test_browser_connect",
+            "test_browser_failover",
+            "test_browser_interaction",
+            "test_browser_platform",
+            "test_browser_scale",
+            "test_console_api",
+        ),
+    ),
     "examples": Component(
         ("docs/examples", "Sources/Client", "Sources/Libraries", "Sources/Streams"),
-        ("test_examples", "test_streams_examples", "test_swift_client")),
+        ("test_examples", "test_streams_examples", "test_swift_client"),
+    ),
     "monitoring": Component(
         ("docker/monitoring", "Sources/Formats/Telemetry", "Sources/Server/NodeMetrics"),
-        ("test_consumer_lag", "test_monitoring")),
+        ("test_consumer_lag", "test_monitoring"),
+    ),
     "packaging": Component(("docker", "Makefile"), ("test_packages",)),
     "schemas": Component(
         ("Sources/Schemas", "Sources/System/CProtobuf"),
-        ("test_avro_schema", "test_json_schema", "test_protobuf_schema", "test_schema_console")),
+        ("test_avro_schema", "test_json_schema", "test_protobuf_schema", "test_schema_console"),
+    ),
     "tools": Component(
         ("Sources/Tools", "Sources/Console/Diagnostics"),
-        ("test_explain", "test_group_tools", "test_share_tools", "test_tool_errors", "test_tools", "test_up")),
+        ("test_explain", "test_group_tools", "test_share_tools", "test_tool_errors", "test_tools", "test_up"),
+    ),
 }
 DEFERRABLE = {module for component in COMPONENTS.values() for module in component.deferrable}
 
@@ -70,8 +92,10 @@ def in_order(modules, changed, commit):
 
     def is_affected(module):
         prefixes = tuple(
-            path for component in COMPONENTS.values() if module in component.deferrable for path in component.paths)
+            path for component in COMPONENTS.values() if module in component.deferrable for path in component.paths
+        )
         return any(path.startswith(prefixes) or path.endswith(f"/{module}.py") for path in changed)
 
     return sorted(
-        modules, key=lambda module: (not is_affected(module), hashlib.sha256(f"{commit} {module}".encode()).digest()))
+        modules, key=lambda module: (not is_affected(module), hashlib.sha256(f"{commit} {module}".encode()).digest())
+    )

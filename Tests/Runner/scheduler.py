@@ -61,7 +61,7 @@ def show_progress(jobs, running, started):
     text = f"{done} of {len(jobs)} jobs done after {duration(time.monotonic() - started)}; running "
     text += ", ".join(job.name for job in running)
     if sys.stdout.isatty():
-        print(f"\r\033[K{text[:os.get_terminal_size().columns - 1]}", end="", flush=True)
+        print(f"\r\033[K{text[: os.get_terminal_size().columns - 1]}", end="", flush=True)
     else:
         say(text)
 

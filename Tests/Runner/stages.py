@@ -20,7 +20,16 @@ from jobs import WIRE_DUMP, Counts, Job, ProcessTests, Seeds, SwiftTests, suite_
 from scheduler import duration, say
 
 SUITES = ("integration", "conformance")
-SEEDS = ("regressions", "1-15", "16-30", "2-4 --balancer", "3-6 --registry", "5-6 --restores", "11 --restores", "1-2 --wiped")
+SEEDS = (
+    "regressions",
+    "1-15",
+    "16-30",
+    "2-4 --balancer",
+    "3-6 --registry",
+    "5-6 --restores",
+    "11 --restores",
+    "1-2 --wiped",
+)
 # The Swift tests that simulate whole clusters. They take most of the time of the Swift tests.
 SIMULATING_TESTS = r"^(Simulation|StreamsRuntime|ConnectHerder|Registry)Tests\."
 # Matches Swift's fatal error message, and exits caused by SIGILL, SIGTRAP, SIGABRT or SIGSEGV.
@@ -48,8 +57,11 @@ def process_tests(options):
             if "extended" in own and module in priorities.DEFERRABLE and options.deadline < math.inf:
                 own.remove("extended")
                 deferrable[module] = ProcessTests(
-                    suite, options.binary, f"{module}-extended",
-                    [module, "--tier", "extended", "--deadline", str(options.deadline)])
+                    suite,
+                    options.binary,
+                    f"{module}-extended",
+                    [module, "--tier", "extended", "--deadline", str(options.deadline)],
+                )
                 deferrable[module].is_deferrable = True
             if own:
                 # One job runs both tiers of a module, so that the tiers share the module's clusters.
@@ -109,10 +121,13 @@ def report(jobs, seconds, skips_fail):
     counts = collections.Counter()
     for job in jobs:
         counts[job.unit] += job.count
-    counts.update({
-        "skipped": len(skipped),
-        "flaky": sum(len(job.failures) for job in jobs if job.status == "FLAKY"),
-        "not run": len(deferred)})
+    counts.update(
+        {
+            "skipped": len(skipped),
+            "flaky": sum(len(job.failures) for job in jobs if job.status == "FLAKY"),
+            "not run": len(deferred),
+        }
+    )
     failed = [job.name for job in jobs if job.status == "FAILED" or skips_fail and job.skipped]
     verdict = f"FAILED ({', '.join(failed)})" if failed else "INCOMPLETE" if deferred else "PASSED"
     totals = [f"{count} {unit}" for unit, count in counts.items() if count]

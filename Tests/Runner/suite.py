@@ -101,7 +101,7 @@ def main():
     TimedResult.deadline = options.deadline
     result = unittest.TextTestRunner(descriptions=False, verbosity=2, resultclass=TimedResult).run(suite)
     if options.report:
-        not_run = selected[selected.index(list(result.durations)[-1]) + 1:] if result.shouldStop else []
+        not_run = selected[selected.index(list(result.durations)[-1]) + 1 :] if result.shouldStop else []
         with open(options.report, "w") as file:
             skipped = [f"{test.id()}: {reason}" for test, reason in result.skipped]
             json.dump({"failures": failures(result), "skipped": skipped, "not_run": not_run}, file)

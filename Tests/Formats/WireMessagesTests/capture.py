@@ -11,7 +11,6 @@ the form `client TAB key TAB version TAB frame in hex`. It holds the longest fra
 import asyncio
 import os
 import socket
-import struct
 import subprocess
 import sys
 import threading
@@ -68,23 +67,22 @@ def librdkafka(servers):
 
     admin = a.AdminClient({"bootstrap.servers": servers})
     results = lambda futures: [future.result(20) for future in futures.values()]  # noqa: E731
-    results(admin.create_topics(
-        [a.NewTopic("captured", 2, 1, config={"retention.ms": "100000"})]))
+    results(admin.create_topics([a.NewTopic("captured", 2, 1, config={"retention.ms": "100000"})]))
     results(admin.create_partitions([a.NewPartitions("captured", 3)]))
     topic = a.ConfigResource(a.ConfigResource.Type.TOPIC, "captured")
     results(admin.describe_configs([topic]))
     topic = a.ConfigResource(
-        a.ConfigResource.Type.TOPIC, "captured",
-        incremental_configs=[a.ConfigEntry(
-            "retention.ms", "2000", incremental_operation=a.AlterConfigOpType.SET)])
+        a.ConfigResource.Type.TOPIC,
+        "captured",
+        incremental_configs=[a.ConfigEntry("retention.ms", "2000", incremental_operation=a.AlterConfigOpType.SET)],
+    )
     results(admin.incremental_alter_configs([topic]))
     results(admin.describe_topics(TopicCollection(["captured"])))
     admin.describe_cluster().result(20)
     admin.elect_leaders(ElectionType.PREFERRED, [TopicPartition("captured", 0)]).result(20)
     results(admin.list_offsets({TopicPartition("captured", 0): a.OffsetSpec.latest()}))
     for codec in ["none", "lz4", "zstd"]:
-        producer = Producer({
-            "bootstrap.servers": servers, "enable.idempotence": True, "compression.type": codec})
+        producer = Producer({"bootstrap.servers": servers, "enable.idempotence": True, "compression.type": codec})
         producer.produce("captured", b"value" * 9, b"key", headers={"h": b"1"}, partition=0)
         producer.flush(20)
     consumer = Consumer({"bootstrap.servers": servers, "group.id": "captured"})
@@ -150,12 +148,20 @@ def sarama(servers, program, version):
     environment = dict(os.environ, SARAMA_VERSION=version)
     for command in ["produce", "consume"]:
         subprocess.run(
-            [program, command, servers, "captured-by-sarama", "5"], env=environment, check=True,
-            stdout=subprocess.DEVNULL, timeout=60)
+            [program, command, servers, "captured-by-sarama", "5"],
+            env=environment,
+            check=True,
+            stdout=subprocess.DEVNULL,
+            timeout=60,
+        )
     # Ignore the exit status. With only one broker, the program's last request does not get the response it expects.
     subprocess.run(
-        [program, "admin", servers, "admin-of-sarama", "0"], env=environment, timeout=60,
-        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        [program, "admin", servers, "admin-of-sarama", "0"],
+        env=environment,
+        timeout=60,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+    )
 
 
 def main():
@@ -169,8 +175,7 @@ def main():
     clients = {"librdkafka": librdkafka, "kafka-python": kafka_python, "aiokafka": aiokafka}
     if len(sys.argv) > 1:
         for version in ["0.11.0.0", "2.2.0"]:
-            clients[f"sarama-{version}"] = lambda servers, version=version: sarama(
-                servers, sys.argv[1], version)
+            clients[f"sarama-{version}"] = lambda servers, version=version: sarama(servers, sys.argv[1], version)
     with cluster:
         cluster.start()
         for recorder.client, work in clients.items():

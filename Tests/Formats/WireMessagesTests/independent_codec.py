@@ -10,6 +10,7 @@ import it as a module. It also has two commands:
 A dump line is `name TAB version TAB hex TAB value`. The value is JSON with the Swift field names
 (Sources/Formats/WireMessages/WireMessages.md).
 """
+
 import glob
 import json
 import os
@@ -21,11 +22,11 @@ import sys
 decode_binary = struct.unpack
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "Sources", "Formats")
-NUMBERS = {"int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "uint32": ">I",
-           "int64": ">q", "float64": ">d"}
+NUMBERS = {"int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "uint32": ">I", "int64": ">q", "float64": ">d"}
 
 
 # -- the grammar ---------------------------------------------------------------------------------------
+
 
 def parse_range(text, outer):
     body = text[1:]
@@ -36,8 +37,9 @@ def parse_range(text, outer):
 
 
 def parse_field(words, outer):
-    field = dict(name=words.pop(0)[:-1], tag=None, tagged=None, default=None, ignorable=False,
-                 inflexible=False, fields=None)
+    field = dict(
+        name=words.pop(0)[:-1], tag=None, tagged=None, default=None, ignorable=False, inflexible=False, fields=None
+    )
     kind = words.pop(0)
     nullable_always = kind.endswith("?")
     kind = kind.rstrip("?")
@@ -66,7 +68,7 @@ def parse_field(words, outer):
 
 def parse(text):
     """Parses a schema file, and returns its messages by name."""
-    api, key, about, messages, stack = None, None, [], {}, []
+    api, key, messages, stack = None, None, {}, []
     for line in text.split("\n"):
         if not line.strip() or line.lstrip().startswith("#"):
             continue
@@ -91,8 +93,16 @@ def parse(text):
                 low, _, high = words.pop(0)[1:].partition("-")
                 versions = (int(low), int(high or low))
                 flexible = int(words[1][1:-1]) if words else None
-                message = dict(kind=head, key=number, name=name, versions=versions, flexible=flexible,
-                               fields=[], structs={}, api=api)
+                message = dict(
+                    kind=head,
+                    key=number,
+                    name=name,
+                    versions=versions,
+                    flexible=flexible,
+                    fields=[],
+                    structs={},
+                    api=api,
+                )
                 messages[name] = message
                 stack = [(message["fields"], versions)]
             continue
@@ -108,8 +118,7 @@ def parse(text):
             into.append(field)
             field["fields"] = []
             if field["type"][0].isupper():
-                message["structs"].setdefault(
-                    field["type"], dict(versions=field["versions"], fields=field["fields"]))
+                message["structs"].setdefault(field["type"], dict(versions=field["versions"], fields=field["fields"]))
             stack.append((field["fields"], field["versions"]))
     for message in messages.values():
         link(message)
@@ -125,6 +134,7 @@ def link(message):
             if field["fields"]:
                 defined[field["type"]] = field["fields"]
                 visit(field["fields"])
+
     visit(message["fields"])
     for name, common in message["structs"].items():
         visit(common["fields"])
@@ -144,6 +154,7 @@ def load(modules=("Wire", "WireMessages", "InternalRecords")):
 
 
 # -- values --------------------------------------------------------------------------------------------
+
 
 def within(version, versions):
     return versions is not None and versions[0] <= version <= versions[1]
@@ -172,6 +183,7 @@ def default_of(message, field):
 
 
 # -- encoding ------------------------------------------------------------------------------------------
+
 
 def varint(value):
     out = bytearray()
@@ -212,7 +224,8 @@ def encode_field(message, field, value, version, tagged):
         raise ValueError("null in %s" % field["name"])
     if field["array"]:
         return length(None if value is None else len(value), compact, ">i") + b"".join(
-            encode_one(message, field["type"], element, version, compact) for element in value or [])
+            encode_one(message, field["type"], element, version, compact) for element in value or []
+        )
     if field["type"][0].isupper() and may_be_null:
         if tagged:
             marker = varint(0 if value is None else 1)
@@ -249,6 +262,7 @@ def encode(message, value, version):
 
 # -- decoding ------------------------------------------------------------------------------------------
 
+
 class Reader:
     """A sequential reader over a byte string."""
 
@@ -258,7 +272,7 @@ class Reader:
     def take(self, count):
         assert 0 <= count <= len(self.data) - self.place, "the message ends early"
         self.place += count
-        return self.data[self.place - count:self.place]
+        return self.data[self.place - count : self.place]
 
     def number(self, form):
         return decode_binary(form, self.take(struct.calcsize(form)))[0]
@@ -330,6 +344,7 @@ def decode(message, data, version):
 
 # -- random values -------------------------------------------------------------------------------------
 
+
 def random_one(message, kind, version, rng):
     if kind == "bool":
         return rng.random() < 0.5
@@ -358,11 +373,15 @@ def random_field(message, field, version, rng):
 
 
 def random_struct(message, fields, version, rng):
-    return {field["name"]: random_field(message, field, version, rng)
-            for field in fields if within(version, field["versions"])}
+    return {
+        field["name"]: random_field(message, field, version, rng)
+        for field in fields
+        if within(version, field["versions"])
+    }
 
 
 # -- the command line ----------------------------------------------------------------------------------
+
 
 def from_json(value):
     if isinstance(value, dict):
@@ -426,8 +445,7 @@ def samples(most=160):
         for version in range(message["versions"][0], message["versions"][1] + 1):
             values = [random_struct(message, message["fields"], version, rng) for _ in range(8)]
             pairs = [(value, encode(message, value, version)) for value in values]
-            value, encoded = max(
-                pairs, key=lambda pair: len(pair[1]) if len(pair[1]) <= most else -len(pair[1]))
+            value, encoded = max(pairs, key=lambda pair: len(pair[1]) if len(pair[1]) <= most else -len(pair[1]))
             yield message, version, value, encoded
 
 

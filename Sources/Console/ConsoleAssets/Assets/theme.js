@@ -27,6 +27,8 @@
     apply();
   });
   system.addEventListener('change', apply);
-  withStorage((storage) => { selected = storage.getItem(STORAGE_KEY); });
+  withStorage((storage) => {
+    selected = storage.getItem(STORAGE_KEY);
+  });
   apply();
 })();

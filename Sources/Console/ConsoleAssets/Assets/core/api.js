@@ -66,11 +66,12 @@ export function getFile(path, parameters) {
 
 /** Sends a POST request with the session's CSRF token. */
 export async function post(path, body = {}) {
-  const attempt = () => send(apiURL(path), {
-    method: 'POST',
-    headers: { 'Content-Type': 'application/json', 'X-CSRF-Token': session.csrfToken },
-    body: JSON.stringify(body),
-  }).then(parse);
+  const attempt = () =>
+    send(apiURL(path), {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json', 'X-CSRF-Token': session.csrfToken },
+      body: JSON.stringify(body),
+    }).then(parse);
   try {
     return await attempt();
   } catch (error) {

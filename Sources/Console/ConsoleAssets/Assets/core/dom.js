@@ -33,7 +33,8 @@ export function h(selector, ...rest) {
 }
 
 function describeChildren(children) {
-  return children.flat(Infinity)
+  return children
+    .flat(Infinity)
     .filter((child) => child !== null && child !== undefined && typeof child !== 'boolean' && child !== '')
     .map((child) => (child instanceof Description ? child : new Description('#text', { text: String(child) }, [])));
 }
@@ -53,11 +54,13 @@ export function createRenderer(root, afterEvent) {
 /** Indexes siblings by selector and key. Siblings without a unique key are told apart by their order. */
 function byIdentity(descriptions) {
   const counts = new Map();
-  return new Map(descriptions.map((description) => {
-    const name = `${description.selector} ${description.attributes.key ?? ''}`;
-    counts.set(name, (counts.get(name) ?? 0) + 1);
-    return [`${counts.get(name)} ${name}`, description];
-  }));
+  return new Map(
+    descriptions.map((description) => {
+      const name = `${description.selector} ${description.attributes.key ?? ''}`;
+      counts.set(name, (counts.get(name) ?? 0) + 1);
+      return [`${counts.get(name)} ${name}`, description];
+    }),
+  );
 }
 
 function updateChildren(parent, previous, next, update) {
@@ -101,7 +104,10 @@ function updateNode(parent, old, description, update) {
   // The children come first, because the value of a <select> requires its options.
   updateChildren(element, old?.children ?? [], description.children, update);
   updateAttributes(element, old?.attributes ?? {}, attributes, update);
-  if (!old && attributes.mounted) update.hooks.push(() => { description.cleanUp = attributes.mounted(element); });
+  if (!old && attributes.mounted)
+    update.hooks.push(() => {
+      description.cleanUp = attributes.mounted(element);
+    });
   if (attributes.updated) update.hooks.push(() => attributes.updated(element));
   return element;
 }
@@ -116,10 +122,12 @@ function updateAttributes(element, before, after, update) {
     const value = after[name];
     if (value === before[name] || NOT_ATTRIBUTES.has(name)) continue;
     if (name.startsWith('on')) {
-      element[name] = value && ((event) => {
-        value(event);
-        update.afterEvent();
-      });
+      element[name] =
+        value &&
+        ((event) => {
+          value(event);
+          update.afterEvent();
+        });
     } else if (PROPERTIES.has(name) && element.matches('input, select, textarea')) {
       if (element[name] !== value) element[name] = value ?? '';
     } else {

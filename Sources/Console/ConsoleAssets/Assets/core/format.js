@@ -43,12 +43,17 @@ export const duration = optional((milliseconds) => {
   if (milliseconds < 10_000) return `${Number((milliseconds / 1000).toFixed(1))} s`;
   const seconds = Math.round(milliseconds / 1000);
   const parts = [
-    [Math.floor(seconds / 86_400), 'd'], [Math.floor(seconds / 3600) % 24, 'h'],
-    [Math.floor(seconds / 60) % 60, 'min'], [seconds % 60, 's'],
+    [Math.floor(seconds / 86_400), 'd'],
+    [Math.floor(seconds / 3600) % 24, 'h'],
+    [Math.floor(seconds / 60) % 60, 'min'],
+    [seconds % 60, 's'],
   ];
   const first = parts.findIndex(([amount]) => amount > 0);
-  return parts.slice(first, first + 2).filter(([amount]) => amount > 0)
-    .map(([amount, unit]) => `${count(amount)} ${unit}`).join(' ');
+  return parts
+    .slice(first, first + 2)
+    .filter(([amount]) => amount > 0)
+    .map(([amount, unit]) => `${count(amount)} ${unit}`)
+    .join(' ');
 });
 
 /** Formats a duration that is given in seconds. */
@@ -74,7 +79,10 @@ export const timestamp = optional((time) => {
 
 /** Turns a constant such as PREPARING_REBALANCE or PreparingRebalance into "Preparing rebalance". */
 export const words = optional((constant) => {
-  const text = constant.replace(/([a-z])([A-Z])/g, '$1 $2').replace(/[_-]/g, ' ').toLowerCase();
+  const text = constant
+    .replace(/([a-z])([A-Z])/g, '$1 $2')
+    .replace(/[_-]/g, ' ')
+    .toLowerCase();
   return text.charAt(0).toUpperCase() + text.slice(1);
 });
 

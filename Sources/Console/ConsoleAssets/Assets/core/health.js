@@ -41,5 +41,5 @@ export const silentSince = () => connection.lostAt ?? health.overdueSince;
 export const isOwnBrokerUnavailable = () => health.unavailableBrokers.includes(session.node?.id);
 
 /** True if the page may show a state that the cluster has already left. */
-export const isOutOfDate = () => (
-  Boolean(silentSince() || health.error || health.metadata?.isStale) || isOwnBrokerUnavailable());
+export const isOutOfDate = () =>
+  Boolean(silentSince() || health.error || health.metadata?.isStale) || isOwnBrokerUnavailable();

@@ -31,7 +31,8 @@ class Resource {
 
   async refresh() {
     this.#stop();
-    const { signal } = this.#request = new AbortController();
+    this.#request = new AbortController();
+    const { signal } = this.#request;
     this.isLoading = true;
     try {
       const data = await this.load(signal, this.data);

@@ -13,7 +13,10 @@ const PHASE_TONES = { waiting: 'warning', blocked: 'bad' };
 
 /** The reasons for the balancer's moves. */
 export const MOVE_REASONS = {
-  drain: 'Drain', replicationFactor: 'Replication factor', rebuild: 'Dead broker', balance: 'Rebalance',
+  drain: 'Drain',
+  replicationFactor: 'Replication factor',
+  rebuild: 'Dead broker',
+  balance: 'Rebalance',
 };
 
 /** Returns the resource for the balancer. Its `data.balancer` is null if the brokers run Apache Kafka. */
@@ -50,7 +53,8 @@ export function balancerStatus({ data, error }) {
 
 function brokerOperation(id, isDecommission, brokers) {
   const broker = brokers?.find((candidate) => candidate.id === id);
-  const finished = isDecommission ? 'The broker is empty. The controller unregisters it once it has stopped.'
+  const finished = isDecommission
+    ? 'The broker is empty. The controller unregisters it once it has stopped.'
     : 'The broker is empty and receives no replicas.';
   let status = brokers && 'The broker is not registered.';
   if (broker) status = broker.replicas > 0 ? `Replicas left: ${count(broker.replicas)}` : finished;
@@ -64,17 +68,28 @@ function operations({ drained, decommissioned, isRebalancing, replicationFactors
     ...drained.map((id) => brokerOperation(id, decommissioned.includes(id), brokers)),
     isRebalancing && { name: 'Rebalance', target: 'All brokers', status: 'In progress', command: 'cluster rebalance' },
     ...replicationFactors.map(({ topic, factor }) => ({
-      name: 'Replication factor', target: topicLink(topic), status: `Changing to ${factor}`,
+      name: 'Replication factor',
+      target: topicLink(topic),
+      status: `Changing to ${factor}`,
       command: `topics --alter --topic ${topic}`,
     })),
   ].filter(Boolean);
-  return rows.length > 0 && card({ title: 'Operations' }, table({
-    label: 'operations', rows, key: (row) => row.command, prefix: 'operation-',
-    columns: [
-      { label: 'Operation', value: (row) => row.name },
-      { label: 'Applies to', cell: (row) => row.target },
-      { label: 'Status', cell: (row) => h('span.value', row.status) },
-      { label: 'To cancel', cell: (row) => h('code.value', `martlet ${row.command} --cancel`) },
-    ],
-  }));
+  return (
+    rows.length > 0 &&
+    card(
+      { title: 'Operations' },
+      table({
+        label: 'operations',
+        rows,
+        key: (row) => row.command,
+        prefix: 'operation-',
+        columns: [
+          { label: 'Operation', value: (row) => row.name },
+          { label: 'Applies to', cell: (row) => row.target },
+          { label: 'Status', cell: (row) => h('span.value', row.status) },
+          { label: 'To cancel', cell: (row) => h('code.value', `martlet ${row.command} --cancel`) },
+        ],
+      }),
+    )
+  );
 }

@@ -35,7 +35,8 @@ export function configTable(configs, actions) {
   const hidesDefaults = param('changed') === 'true';
   return table({
     label: 'settings',
-    rows: configs.filter((config) => !(hidesDefaults && config.isDefault))
+    rows: configs
+      .filter((config) => !(hidesDefaults && config.isDefault))
       .sort((first, second) => first.isDefault - second.isDefault),
     key: (config) => config.name,
     search: (config) => config.name,

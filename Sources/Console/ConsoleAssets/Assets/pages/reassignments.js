@@ -19,8 +19,12 @@ const COLUMNS = [
   { label: 'From brokers', value: (row) => brokersExcept(row.replicas, row.adding) },
   { label: 'To brokers', value: (row) => brokersExcept(row.replicas, row.removing) },
   { label: 'Reason', value: (row) => row.reason },
-  numberColumn('Progress', (row) => row.progress, (progress) => (
-    progress === null ? UNKNOWN : h('span.with-bar', `${Math.floor(100 * progress)} %`, bar(progress, 1)))),
+  numberColumn(
+    'Progress',
+    (row) => row.progress,
+    (progress) =>
+      progress === null ? UNKNOWN : h('span.with-bar', `${Math.floor(100 * progress)} %`, bar(progress, 1)),
+  ),
   { cell: (row) => button('Cancel', () => confirmCancellation(row), writes()) },
 ];
 
@@ -33,12 +37,23 @@ export default function reassignmentsPage() {
       actions: button('Reassign a partition', () => openReassignment({}), writes({ symbol: 'move', kind: 'primary' })),
     }),
     balancerStatus(status),
-    card({ title: 'Moving partitions' }, whenLoaded(poll('reassignments', {}, 2), ({ reassignments }) => table({
-      label: 'reassignments', rows: withReasons(reassignments, status.data?.balancer), columns: COLUMNS,
-      key: (row) => `${row.topic} ${row.partition}`, search: (row) => row.topic,
-      empty: emptyState('move', 'No replicas are moving',
-        ['To plan the moves for a whole cluster, run ', h('code', 'martlet cluster rebalance'), '.']),
-    }))),
+    card(
+      { title: 'Moving partitions' },
+      whenLoaded(poll('reassignments', {}, 2), ({ reassignments }) =>
+        table({
+          label: 'reassignments',
+          rows: withReasons(reassignments, status.data?.balancer),
+          columns: COLUMNS,
+          key: (row) => `${row.topic} ${row.partition}`,
+          search: (row) => row.topic,
+          empty: emptyState('move', 'No replicas are moving', [
+            'To plan the moves for a whole cluster, run ',
+            h('code', 'martlet cluster rebalance'),
+            '.',
+          ]),
+        }),
+      ),
+    ),
   ];
 }
 
@@ -59,16 +74,21 @@ export function openReassignment(initial) {
     fields: () => [
       fieldRow(
         textField('Topic', 'topic', { required: true, value: initial.topic }),
-        numberField('Partition', 'partition', { required: true, value: initial.partition })),
+        numberField('Partition', 'partition', { required: true, value: initial.partition }),
+      ),
       textField('Brokers', 'replicas', {
-        required: true, value: initial.replicas?.join(', '),
+        required: true,
+        value: initial.replicas?.join(', '),
         hint: 'Broker IDs, separated by commas. The first is the preferred leader.',
       }),
       notice('info', 'New replicas copy the whole partition. The old ones are deleted when the new ones are in sync.'),
     ],
     submit: async ({ topic, partition, replicas }) => {
       await post('reassignments/start', {
-        topic, partition: Number(partition), replicas: parseIntegers(replicas), confirm: topic,
+        topic,
+        partition: Number(partition),
+        replicas: parseIntegers(replicas),
+        confirm: topic,
       });
       return `The reassignment of ${topic}-${partition} has started.`;
     },
@@ -78,8 +98,9 @@ export function openReassignment(initial) {
 function confirmCancellation({ topic, partition, isPlanned }) {
   confirmAction({
     title: 'Cancel the reassignment',
-    text: `Partition ${topic}-${partition} will keep its original replicas. The partial copies will be deleted.`
-      + (isPlanned ? ' The balancer started this move, and will plan it again unless you cancel its operation.' : ''),
+    text:
+      `Partition ${topic}-${partition} will keep its original replicas. The partial copies will be deleted.` +
+      (isPlanned ? ' The balancer started this move, and will plan it again unless you cancel its operation.' : ''),
     action: 'Cancel the reassignment',
     submit: async () => {
       await post('reassignments/cancel', { topic, partition, confirm: topic });

@@ -12,8 +12,9 @@ import { numberColumn, table } from '../ui/table.js';
 const isOpen = (row) => words(row.state) === 'Ongoing';
 
 function partitionsCell({ partitions }) {
-  return firstOf([...Map.groupBy(partitions, (row) => row.topic)], 2, ([topic, rows]) => (
-    h('span', topicLink(topic), ' ', h('span.muted', rows.map((row) => row.partition).join(', ')))));
+  return firstOf([...Map.groupBy(partitions, (row) => row.topic)], 2, ([topic, rows]) =>
+    h('span', topicLink(topic), ' ', h('span.muted', rows.map((row) => row.partition).join(', '))),
+  );
 }
 
 const COLUMNS = [
@@ -22,9 +23,16 @@ const COLUMNS = [
   { label: 'Partitions', cell: partitionsCell },
   { label: 'Coordinator', value: (row) => row.coordinator, cell: (row) => brokerLink(row.coordinator) },
   numberColumn('Producer ID', (row) => row.producerId, String),
-  numberColumn('Epoch', (row) => row.producerEpoch, (epoch) => epoch ?? UNKNOWN),
-  numberColumn('Open for', (row) => (isOpen(row) && row.startedAt ? Math.max(0, Date.now() - row.startedAt) : null),
-    duration),
+  numberColumn(
+    'Epoch',
+    (row) => row.producerEpoch,
+    (epoch) => epoch ?? UNKNOWN,
+  ),
+  numberColumn(
+    'Open for',
+    (row) => (isOpen(row) && row.startedAt ? Math.max(0, Date.now() - row.startedAt) : null),
+    duration,
+  ),
   numberColumn('Timeout', (row) => row.timeoutMs, duration),
   { cell: (row) => isOpen(row) && button('Abort', () => confirmAbort(row.id), writes()) },
 ];
@@ -35,18 +43,31 @@ export default function transactionsPage() {
       title: 'Transactions',
       description: 'An open transaction blocks the read_committed consumers of its partitions until it ends.',
     }),
-    card({}, whenLoaded(poll('transactions', {}, 3), ({ transactions }) => table({
-      label: 'transactions', rows: transactions, columns: COLUMNS, key: (row) => row.id, search: (row) => row.id,
-      empty: emptyState('transaction', 'No transactions', 'Producers with a transactional.id appear here.'),
-    }))),
+    card(
+      {},
+      whenLoaded(poll('transactions', {}, 3), ({ transactions }) =>
+        table({
+          label: 'transactions',
+          rows: transactions,
+          columns: COLUMNS,
+          key: (row) => row.id,
+          search: (row) => row.id,
+          empty: emptyState('transaction', 'No transactions', 'Producers with a transactional.id appear here.'),
+        }),
+      ),
+    ),
   ];
 }
 
 function confirmAbort(id) {
   confirmAction({
     title: 'Abort transaction',
-    text: ['The open transaction of ', h('code', id), ' will be aborted, and its producer will be fenced. Consumers '
-      + 'with read_committed will never see its records.'],
+    text: [
+      'The open transaction of ',
+      h('code', id),
+      ' will be aborted, and its producer will be fenced. Consumers ' +
+        'with read_committed will never see its records.',
+    ],
     action: 'Abort transaction',
     submit: async () => {
       await post('transactions/abort', { id, confirm: id });

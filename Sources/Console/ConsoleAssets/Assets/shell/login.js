@@ -14,9 +14,12 @@ function prepare(form) {
 }
 
 const LABELS = { DELEGATION_TOKEN: 'Delegation token', CERTIFICATE: 'Client certificate' };
-const secretField = (label) => textField(label, 'password', {
-  type: 'password', required: true, autocomplete: 'current-password',
-});
+const secretField = (label) =>
+  textField(label, 'password', {
+    type: 'password',
+    required: true,
+    autocomplete: 'current-password',
+  });
 
 /** Returns the fields for the credentials of a mechanism. Without a mechanism, the session's notice gives the remedy. */
 function credentialFields(mechanism) {
@@ -27,51 +30,80 @@ function credentialFields(mechanism) {
       return [secretField('Access token')];
     case 'DELEGATION_TOKEN':
       return [
-        h('p.muted', 'Create a token with your Kerberos ticket or your other credentials: ',
-          h('code', 'martlet delegation-tokens --bootstrap-server HOST:PORT --command-config client.properties '
-            + '--create --max-life-time-period -1')),
+        h(
+          'p.muted',
+          'Create a token with your Kerberos ticket or your other credentials: ',
+          h(
+            'code',
+            'martlet delegation-tokens --bootstrap-server HOST:PORT --command-config client.properties ' +
+              '--create --max-life-time-period -1',
+          ),
+        ),
         textField('Token ID', 'username', { required: true }),
         secretField('HMAC'),
       ];
     case 'CERTIFICATE':
-      return [textField('Certificate and private key', 'files', {
-        type: 'file', multiple: true, required: true,
-        hint: 'Select one or two PEM files. The node keeps the key in memory until your session ends. '
-          + 'To convert a key store, run: openssl pkcs12 -in client.p12 -nodes -out client.pem',
-      })];
+      return [
+        textField('Certificate and private key', 'files', {
+          type: 'file',
+          multiple: true,
+          required: true,
+          hint:
+            'Select one or two PEM files. The node keeps the key in memory until your session ends. ' +
+            'To convert a key store, run: openssl pkcs12 -in client.p12 -nodes -out client.pem',
+        }),
+      ];
     default:
-      return [textField('User name', 'username', { required: true, autocomplete: 'username' }), secretField('Password')];
+      return [
+        textField('User name', 'username', { required: true, autocomplete: 'username' }),
+        secretField('Password'),
+      ];
   }
 }
 
 /** Returns the private key and the certificates in the selected PEM files. */
 async function readCertificate() {
   const texts = await Promise.all([...document.querySelector('input[name=files]').files].map((file) => file.text()));
-  const blocks = texts.join('\n').match(/-----BEGIN ([A-Z ]+)-----[^]*?-----END \1-----/g) ?? [];
+  const blocks = texts.join('\n').match(/-----BEGIN ([A-Z ]+)-----[\s\S]*?-----END \1-----/g) ?? [];
   const certificate = blocks.filter((block) => block.startsWith('-----BEGIN CERTIFICATE')).join('\n');
   const key = blocks.find((block) => block.endsWith('PRIVATE KEY-----'));
   if (!key || !certificate) throw new Error('The selected files must contain a PEM certificate and its private key.');
   return { key, certificate };
 }
 
-const submit = async ({ files, ...values }) => logIn(files ? { ...values, ...await readCertificate() } : values);
+const submit = async ({ files, ...values }) => logIn(files ? { ...values, ...(await readCertificate()) } : values);
 
 export function loginPage() {
   const form = retain('login form', () => submission(submit));
   const mechanism = form.mechanism ?? session.mechanisms[0];
-  return h('main.centered', h('form.card.login', { onsubmit: form.onsubmit, mounted: prepare },
-    h('img', { src: 'assets/logo.svg', alt: '' }),
-    h('div',
-      h('h1', 'Log in to Martlet'),
-      h('p.muted', 'Use your Kafka credentials. Your ACLs apply to every action.')),
-    session.notice && notice('info', session.notice),
-    session.hasExpired && !form.error && notice('info', 'Your session has ended. Log in again to continue.'),
-    ...credentialFields(mechanism),
-    session.mechanisms.length > 1
-      && selectField('SASL mechanism', 'mechanism', session.mechanisms.map((name) => [name, LABELS[name] ?? name]), {
-        hint: 'Select the mechanism that your Kafka clients use.',
-        onchange: (event) => { form.mechanism = event.target.value; },
-      }),
-    form.error && notice('bad', form.error.message),
-    mechanism && h('button.button.primary', { 'aria-busy': form.isBusy }, form.isBusy && h('span.spinner'), 'Log in')));
+  return h(
+    'main.centered',
+    h(
+      'form.card.login',
+      { onsubmit: form.onsubmit, mounted: prepare },
+      h('img', { src: 'assets/logo.svg', alt: '' }),
+      h(
+        'div',
+        h('h1', 'Log in to Martlet'),
+        h('p.muted', 'Use your Kafka credentials. Your ACLs apply to every action.'),
+      ),
+      session.notice && notice('info', session.notice),
+      session.hasExpired && !form.error && notice('info', 'Your session has ended. Log in again to continue.'),
+      ...credentialFields(mechanism),
+      session.mechanisms.length > 1 &&
+        selectField(
+          'SASL mechanism',
+          'mechanism',
+          session.mechanisms.map((name) => [name, LABELS[name] ?? name]),
+          {
+            hint: 'Select the mechanism that your Kafka clients use.',
+            onchange: (event) => {
+              form.mechanism = event.target.value;
+            },
+          },
+        ),
+      form.error && notice('bad', form.error.message),
+      mechanism && h('button.button.primary', { 'aria-busy': form.isBusy }, form.isBusy && h('span.spinner'), 'Log in'),
+    ),
+  );
 }

@@ -18,7 +18,8 @@ function findTargets(text) {
     ...SECTIONS.map(({ id, label, symbol }) => ({ label, symbol, kind: 'Page', path: [id] })),
     ...topics.map(({ name }) => ({ label: name, symbol: 'topic', kind: 'Topic', path: ['topics', name] })),
     ...groups.map(({ id }) => ({ label: id, symbol: 'group', kind: 'Group', path: ['groups', id] })),
-  ].filter((target) => position(target) >= 0)
+  ]
+    .filter((target) => position(target) >= 0)
     .sort((first, second) => position(first) - position(second))
     .slice(0, RESULTS_MAX);
 }
@@ -30,25 +31,50 @@ function open(target) {
 
 export function openSearch() {
   const state = { text: '', index: 0 };
-  openDialog('Go to', () => {
-    const targets = findTargets(state.text);
-    const onkeydown = (event) => {
-      const step = { ArrowDown: 1, ArrowUp: -1, Enter: 0 }[event.key];
-      if (step === undefined || targets.length === 0) return;
-      event.preventDefault();
-      state.index = (state.index + step + targets.length) % targets.length;
-      if (step === 0) open(targets[state.index]);
-    };
-    return h('div.dialog-body',
-      h('input', {
-        role: 'combobox', placeholder: 'Page, topic or group', 'aria-label': 'Page, topic or group',
-        'aria-expanded': true, 'aria-controls': 'targets', 'aria-activedescendant': `target-${state.index}`,
-        oninput: (event) => Object.assign(state, { text: event.target.value, index: 0 }), onkeydown,
-      }),
-      h('ul.targets', { id: 'targets', role: 'listbox', 'aria-label': 'Results' }, targets.map((target, index) => (
-        h('li', { id: `target-${index}`, role: 'option', 'aria-selected': index === state.index,
-          onclick: () => open(target) },
-        icon(target.symbol), h('span.name', target.label), h('span.muted', target.kind))))),
-      targets.length === 0 && h('p.muted', { role: 'status' }, 'Nothing has this name.'));
-  }, 'at-top');
+  openDialog(
+    'Go to',
+    () => {
+      const targets = findTargets(state.text);
+      const onkeydown = (event) => {
+        const step = { ArrowDown: 1, ArrowUp: -1, Enter: 0 }[event.key];
+        if (step === undefined || targets.length === 0) return;
+        event.preventDefault();
+        state.index = (state.index + step + targets.length) % targets.length;
+        if (step === 0) open(targets[state.index]);
+      };
+      return h(
+        'div.dialog-body',
+        h('input', {
+          role: 'combobox',
+          placeholder: 'Page, topic or group',
+          'aria-label': 'Page, topic or group',
+          'aria-expanded': true,
+          'aria-controls': 'targets',
+          'aria-activedescendant': `target-${state.index}`,
+          oninput: (event) => Object.assign(state, { text: event.target.value, index: 0 }),
+          onkeydown,
+        }),
+        h(
+          'ul.targets',
+          { id: 'targets', role: 'listbox', 'aria-label': 'Results' },
+          targets.map((target, index) =>
+            h(
+              'li',
+              {
+                id: `target-${index}`,
+                role: 'option',
+                'aria-selected': index === state.index,
+                onclick: () => open(target),
+              },
+              icon(target.symbol),
+              h('span.name', target.label),
+              h('span.muted', target.kind),
+            ),
+          ),
+        ),
+        targets.length === 0 && h('p.muted', { role: 'status' }, 'Nothing has this name.'),
+      );
+    },
+    'at-top',
+  );
 }

@@ -48,14 +48,21 @@ function page(section) {
   const name = route.path[1];
   const file = name === undefined ? section?.list : section?.detail;
   if (!file) {
-    return h('div.page', pageHeader({ title: 'Not found' }),
-      emptyState('search', 'This page does not exist', 'Check the link, or select a page in the navigation.'));
+    return h(
+      'div.page',
+      pageHeader({ title: 'Not found' }),
+      emptyState('search', 'This page does not exist', 'Check the link, or select a page in the navigation.'),
+    );
   }
   const module = live(`page ${file}`, null, () => import(`../pages/${file}.js`));
   // Browsers do not retry a failed import until the document is reloaded.
   if (module.error) {
-    return emptyState('bad', 'The page could not be loaded', module.error.message,
-      button('Reload', () => location.reload()));
+    return emptyState(
+      'bad',
+      'The page could not be loaded',
+      module.error.message,
+      button('Reload', () => location.reload()),
+    );
   }
   return whenLoaded(module, (loaded) => h('div.page', { key: href(route.path), mounted: enter }, render(loaded, name)));
 }
@@ -81,9 +88,12 @@ function enter() {
 function healthNotice() {
   const { metadata, error } = health;
   if (silentSince()) {
-    return notice('bad', h('strong', 'Disconnected. '),
-      `The node that serves this console has not responded since ${clock(silentSince())}, so the page is out of `
-      + 'date. The console keeps retrying. Every other node serves the same console.');
+    return notice(
+      'bad',
+      h('strong', 'Disconnected. '),
+      `The node that serves this console has not responded since ${clock(silentSince())}, so the page is out of ` +
+        'date. The console keeps retrying. Every other node serves the same console.',
+    );
   }
   if (error) return notice('bad', h('strong', 'The cluster does not respond, so the page is out of date. '), error);
   if (metadata?.hasDiverged) {
@@ -91,11 +101,20 @@ function healthNotice() {
   }
   if (metadata?.isStale) {
     const age = metadata.ageMs === null ? 'of unknown age' : `${duration(metadata.ageMs)} old`;
-    return notice('bad', h('strong', `The metadata is ${age}. `),
-      'No controller has confirmed it since then, so leaders and in-sync replicas may be out of date.');
+    return notice(
+      'bad',
+      h('strong', `The metadata is ${age}. `),
+      'No controller has confirmed it since then, so leaders and in-sync replicas may be out of date.',
+    );
   }
-  return isOwnBrokerUnavailable() && notice('bad', h('strong', 'The broker on this node is unavailable. '),
-    'The page may be out of date. Every other node serves the same console.');
+  return (
+    isOwnBrokerUnavailable() &&
+    notice(
+      'bad',
+      h('strong', 'The broker on this node is unavailable. '),
+      'The page may be out of date. Every other node serves the same console.',
+    )
+  );
 }
 
 function notices() {
@@ -108,20 +127,37 @@ function notices() {
 
 function sidebar(selected) {
   const otherTheme = currentTheme() === 'dark' ? 'light' : 'dark';
-  return h('aside.sidebar',
+  return h(
+    'aside.sidebar',
     h('a.brand', { href: href([]) }, h('img', { src: 'assets/logo.svg', alt: '' }), 'Martlet'),
     h('button.search-button', { type: 'button', onclick: openSearch }, icon('search'), 'Go to…', h('kbd', 'Ctrl K')),
-    h('nav', { 'aria-label': 'Main' }, SECTIONS.map((section) => [
-      section.heading && h('div.nav-heading', section.heading),
-      h('a', { href: href([section.id]), ...navigationLink(section === selected) },
-        icon(section.symbol), section.label),
-    ])),
-    h('footer',
-      session.user && h('div.sidebar-row',
-        h('span.account', icon('user'), h('span.name', session.user)),
-        iconButton('Log out', 'logout', () => logOut().catch((error) => toast(error.message, 'bad')))),
-      h('div.sidebar-row',
+    h(
+      'nav',
+      { 'aria-label': 'Main' },
+      SECTIONS.map((section) => [
+        section.heading && h('div.nav-heading', section.heading),
+        h(
+          'a',
+          { href: href([section.id]), ...navigationLink(section === selected) },
+          icon(section.symbol),
+          section.label,
+        ),
+      ]),
+    ),
+    h(
+      'footer',
+      session.user &&
+        h(
+          'div.sidebar-row',
+          h('span.account', icon('user'), h('span.name', session.user)),
+          iconButton('Log out', 'logout', () => logOut().catch((error) => toast(error.message, 'bad'))),
+        ),
+      h(
+        'div.sidebar-row',
         h('span.muted', session.node && `Node ${session.node.id} · `, session.version),
         iconButton('Keyboard shortcuts', 'keyboard', openShortcutHelp),
-        iconButton(`Use the ${otherTheme} theme`, otherTheme === 'dark' ? 'moon' : 'sun', toggleTheme))));
+        iconButton(`Use the ${otherTheme} theme`, otherTheme === 'dark' ? 'moon' : 'sun', toggleTheme),
+      ),
+    ),
+  );
 }

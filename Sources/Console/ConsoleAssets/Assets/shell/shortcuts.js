@@ -18,8 +18,27 @@ export function openShortcutHelp() {
     [['←', '→'], 'Move in the partition map'],
     ...SECTIONS.map(({ shortcut, label }) => [['g', shortcut], label]),
   ];
-  openDialog('Keyboard shortcuts', () => h('div.dialog-body', h('dl.shortcuts', shortcuts.map(([keys, label]) => (
-    h('div', h('dt', label), h('dd', keys.map((key) => h('kbd', key)))))))), 'wide');
+  openDialog(
+    'Keyboard shortcuts',
+    () =>
+      h(
+        'div.dialog-body',
+        h(
+          'dl.shortcuts',
+          shortcuts.map(([keys, label]) =>
+            h(
+              'div',
+              h('dt', label),
+              h(
+                'dd',
+                keys.map((key) => h('kbd', key)),
+              ),
+            ),
+          ),
+        ),
+      ),
+    'wide',
+  );
 }
 
 function focusFilter() {

@@ -9,24 +9,30 @@ import { redraw } from '../core/view.js';
 const TICK_SECONDS = [5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600];
 
 const charts = new WeakMap();
-let library = null;
+let isLibraryRequested = false;
 
 /** A line chart of `values` over `times`. `format` formats a value. The axis of a size counts in powers of two. */
 export function timeChart({ label, times, values, format, isSize }) {
-  library ??= import('../vendor/chart.js').then(redraw);
+  if (!isLibraryRequested) import('../vendor/chart.js').then(redraw);
+  isLibraryRequested = true;
   const known = values.filter((value) => value !== null);
   if (known.length < 2 || !globalThis.Chart) return h('div.chart.chart-waiting', 'Collecting samples…');
-  const summary = `${label} from ${clock(times[0])} to ${clock(times.at(-1))}. `
-    + `The latest value is ${format(known.at(-1))}, and the highest is ${format(Math.max(...known))}.`;
-  return h('div.chart', { key: `${label} ${currentTheme()}` }, h('canvas', {
-    role: 'img',
-    'aria-label': summary,
-    mounted: (canvas) => {
-      charts.set(canvas, new Chart(canvas, configuration(format)));
-      return () => charts.get(canvas).destroy();
-    },
-    updated: (canvas) => show(charts.get(canvas), times, values, isSize),
-  }));
+  const summary =
+    `${label} from ${clock(times[0])} to ${clock(times.at(-1))}. ` +
+    `The latest value is ${format(known.at(-1))}, and the highest is ${format(Math.max(...known))}.`;
+  return h(
+    'div.chart',
+    { key: `${label} ${currentTheme()}` },
+    h('canvas', {
+      role: 'img',
+      'aria-label': summary,
+      mounted: (canvas) => {
+        charts.set(canvas, new Chart(canvas, configuration(format)));
+        return () => charts.get(canvas).destroy();
+      },
+      updated: (canvas) => show(charts.get(canvas), times, values, isSize),
+    }),
+  );
 }
 
 function show(chart, times, values, isSize) {

@@ -31,18 +31,23 @@ export const isDialogOpen = () => current !== null;
 export function dialog() {
   if (!current) return null;
   const { id, title, view, kind } = current;
-  return h('dialog', {
-    key: id,
-    class: kind,
-    'aria-label': title,
-    mounted: (element) => {
-      element.showModal();
-      element.querySelector('input, select, textarea')?.focus();
+  return h(
+    'dialog',
+    {
+      key: id,
+      class: kind,
+      'aria-label': title,
+      mounted: (element) => {
+        element.showModal();
+        element.querySelector('input, select, textarea')?.focus();
+      },
+      onclose: () => {
+        if (current?.id === id) current = null;
+      },
     },
-    onclose: () => {
-      if (current?.id === id) current = null;
-    },
-  }, h('header.dialog-header', h('h2', title), iconButton('Close', 'close', closeDialog)), view());
+    h('header.dialog-header', h('h2', title), iconButton('Close', 'close', closeDialog)),
+    view(),
+  );
 }
 
 /** Returns the state of a form, and a submit handler that calls `action(values)` at most once at a time. */
@@ -82,21 +87,40 @@ export function openForm({ title, action, fields, submit, isDestructive, typeToC
     toast(message);
     refreshAll();
   });
-  const read = (event) => { values = Object.fromEntries(new FormData(event.currentTarget)); };
-  openDialog(title, () => h('form', { onsubmit: form.onsubmit, oninput: read, onchange: read },
-    h('div.dialog-body',
-      fields(values),
-      obstacle && notice('warning', obstacle),
-      typeToConfirm && textField(['Type ', h('code', typeToConfirm), ' to confirm'], 'confirm'),
-      form.error && notice('bad', form.error.message)),
-    h('footer.dialog-footer',
-      back && button('Back', back, { kind: 'back', symbol: 'left' }),
-      button('Cancel', closeDialog),
-      h('button.button', {
-        class: isDestructive ? 'danger' : 'primary',
-        disabled: Boolean(obstacle || (typeToConfirm && values.confirm !== typeToConfirm)),
-        'aria-busy': form.isBusy,
-      }, form.isBusy && h('span.spinner'), action))), kind);
+  const read = (event) => {
+    values = Object.fromEntries(new FormData(event.currentTarget));
+  };
+  openDialog(
+    title,
+    () =>
+      h(
+        'form',
+        { onsubmit: form.onsubmit, oninput: read, onchange: read },
+        h(
+          'div.dialog-body',
+          fields(values),
+          obstacle && notice('warning', obstacle),
+          typeToConfirm && textField(['Type ', h('code', typeToConfirm), ' to confirm'], 'confirm'),
+          form.error && notice('bad', form.error.message),
+        ),
+        h(
+          'footer.dialog-footer',
+          back && button('Back', back, { kind: 'back', symbol: 'left' }),
+          button('Cancel', closeDialog),
+          h(
+            'button.button',
+            {
+              class: isDestructive ? 'danger' : 'primary',
+              disabled: Boolean(obstacle || (typeToConfirm && values.confirm !== typeToConfirm)),
+              'aria-busy': form.isBusy,
+            },
+            form.isBusy && h('span.spinner'),
+            action,
+          ),
+        ),
+      ),
+    kind,
+  );
 }
 
 /** Asks for confirmation of a destructive action. `text` states its consequences. */

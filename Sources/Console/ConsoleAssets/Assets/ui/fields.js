@@ -6,9 +6,14 @@ import { icon } from './icons.js';
 /** `hint` explains the control, and `error` explains why its value was rejected. */
 function field(label, control, { hint, error }) {
   control.attributes['aria-invalid'] = error ? true : null;
-  return h('label.field', { key: control.attributes.name },
-    h('span.field-label', label), control,
-    error && h('span.field-error', icon('bad'), error), hint && h('span.field-hint', hint));
+  return h(
+    'label.field',
+    { key: control.attributes.name },
+    h('span.field-label', label),
+    control,
+    error && h('span.field-error', icon('bad'), error),
+    hint && h('span.field-hint', hint),
+  );
 }
 
 export function textField(label, name, { hint, error, ...attributes } = {}) {
@@ -25,10 +30,14 @@ export function textArea(label, name, { hint, error, ...attributes } = {}) {
 
 /** `options` is an array of values, or of `[value, label]` pairs. */
 export function select(options, attributes) {
-  return h('select', attributes, options.map((option) => {
-    const [value, label] = Array.isArray(option) ? option : [option, option];
-    return h('option', { key: value, value: String(value) }, label);
-  }));
+  return h(
+    'select',
+    attributes,
+    options.map((option) => {
+      const [value, label] = Array.isArray(option) ? option : [option, option];
+      return h('option', { key: value, value: String(value) }, label);
+    }),
+  );
 }
 
 export function selectField(label, name, options, { hint, error, ...attributes } = {}) {
@@ -36,16 +45,27 @@ export function selectField(label, name, options, { hint, error, ...attributes }
 }
 
 export function checkbox(label, checked, change) {
-  return h('label.checkbox',
-    h('input', { type: 'checkbox', checked, onchange: (event) => change(event.target.checked) }), label);
+  return h(
+    'label.checkbox',
+    h('input', { type: 'checkbox', checked, onchange: (event) => change(event.target.checked) }),
+    label,
+  );
 }
 
 /** A filter that applies while the user types. The `/` shortcut focuses the first one on the page. */
 export function searchBox(label, value, change) {
-  return h('div.search-box', icon('search'), h('input', {
-    type: 'search', value, placeholder: label, 'aria-label': label, spellcheck: 'false',
-    oninput: (event) => change(event.target.value),
-  }));
+  return h(
+    'div.search-box',
+    icon('search'),
+    h('input', {
+      type: 'search',
+      value,
+      placeholder: label,
+      'aria-label': label,
+      spellcheck: 'false',
+      oninput: (event) => change(event.target.value),
+    }),
+  );
 }
 
 /** Places fields side by side. */
@@ -56,17 +76,23 @@ export const optionalNumber = (text) => (text === '' ? null : Number(text));
 
 /** Parses lines of the form `name=value` into pairs. Throws if a line has no name. */
 export function parsePairs(text) {
-  return text.split('\n').filter((line) => line.trim()).map((line) => {
-    const separator = line.indexOf('=');
-    if (separator < 1) throw new Error(`The line “${line}” is not of the form name=value.`);
-    return [line.slice(0, separator).trim(), line.slice(separator + 1)];
-  });
+  return text
+    .split('\n')
+    .filter((line) => line.trim())
+    .map((line) => {
+      const separator = line.indexOf('=');
+      if (separator < 1) throw new Error(`The line “${line}” is not of the form name=value.`);
+      return [line.slice(0, separator).trim(), line.slice(separator + 1)];
+    });
 }
 
 /** Parses integers that are separated by commas or spaces. Throws if there is anything else. */
 export function parseIntegers(text) {
-  return text.split(/[\s,]+/).filter(Boolean).map((word) => {
-    if (!/^\d+$/.test(word)) throw new Error(`“${word}” is not a number.`);
-    return Number(word);
-  });
+  return text
+    .split(/[\s,]+/)
+    .filter(Boolean)
+    .map((word) => {
+      if (!/^\d+$/.test(word)) throw new Error(`“${word}” is not a number.`);
+      return Number(word);
+    });
 }

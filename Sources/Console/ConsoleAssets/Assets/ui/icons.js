@@ -2,8 +2,8 @@
 
 import { h } from '../core/dom.js';
 
-const circle = (x, y, radius) => `M${x - radius} ${y}a${radius} ${radius} 0 1 0 ${2 * radius} 0`
-  + `a${radius} ${radius} 0 1 0 ${-2 * radius} 0`;
+const circle = (x, y, radius) =>
+  `M${x - radius} ${y}a${radius} ${radius} 0 1 0 ${2 * radius} 0` + `a${radius} ${radius} 0 1 0 ${-2 * radius} 0`;
 const RING = circle(12, 12, 9);
 
 const PATHS = {

@@ -12,13 +12,29 @@ const revealed = new WeakMap();
 
 /** The heading of a page. `parent` is the `{ label, path }` of the list that contains the page. */
 export function pageHeader({ title, parent, badges, description, actions }) {
-  return h('header.page-header',
-    h('div.page-heading',
+  return h(
+    'header.page-header',
+    h(
+      'div.page-heading',
       parent && h('a.breadcrumb', { href: href(parent.path) }, icon('left'), parent.label),
-      h('div.page-title',
-        h('h1', { tabindex: -1, updated: () => { document.title = `${title} · Martlet`; } }, title), badges),
-      description && h('p.muted', description)),
-    h('div.actions', actions));
+      h(
+        'div.page-title',
+        h(
+          'h1',
+          {
+            tabindex: -1,
+            updated: () => {
+              document.title = `${title} · Martlet`;
+            },
+          },
+          title,
+        ),
+        badges,
+      ),
+      description && h('p.muted', description),
+    ),
+    h('div.actions', actions),
+  );
 }
 
 /** The attributes of a link in a row that a narrow window scrolls. The link to the current page is kept in view. */
@@ -37,35 +53,61 @@ export function tabs(entries) {
   const available = entries.filter(Boolean);
   const selected = available.find((entry) => entry.id === param('tab')) ?? available[0];
   return [
-    h('nav.tabs', { 'aria-label': 'Sections' }, available.map((entry) => h('a', {
-      key: entry.id,
-      href: href(route.path, { tab: entry === available[0] ? null : entry.id }),
-      ...navigationLink(entry === selected),
-    }, entry.label, entry.count > 0 && h('span.count', entry.count)))),
+    h(
+      'nav.tabs',
+      { 'aria-label': 'Sections' },
+      available.map((entry) =>
+        h(
+          'a',
+          {
+            key: entry.id,
+            href: href(route.path, { tab: entry === available[0] ? null : entry.id }),
+            ...navigationLink(entry === selected),
+          },
+          entry.label,
+          entry.count > 0 && h('span.count', entry.count),
+        ),
+      ),
+    ),
     h('div.stack', { key: selected.id }, selected.view()),
   ];
 }
 
 export function card({ title, description, actions }, ...content) {
-  return h('section.card', { key: title, 'aria-label': title },
-    title && h('header.card-header',
-      h('div', h('h2', title), description && h('p.muted', description)),
-      h('div.actions', actions)),
-    content);
+  return h(
+    'section.card',
+    { key: title, 'aria-label': title },
+    title &&
+      h(
+        'header.card-header',
+        h('div', h('h2', title), description && h('p.muted', description)),
+        h('div.actions', actions),
+      ),
+    content,
+  );
 }
 
 /** A row of key figures, each `{ label, value, note, tone }`. */
 export function figures(entries) {
-  return h('dl.figures', entries.map(({ label, value, note, tone }) => h('div.figure', { class: tone },
-    h('dt', label),
-    h('dd', tone && icon(tone), h('strong', value ?? UNKNOWN), note && note !== UNKNOWN && h('span.muted', note)))));
+  return h(
+    'dl.figures',
+    entries.map(({ label, value, note, tone }) =>
+      h(
+        'div.figure',
+        { class: tone },
+        h('dt', label),
+        h('dd', tone && icon(tone), h('strong', value ?? UNKNOWN), note && note !== UNKNOWN && h('span.muted', note)),
+      ),
+    ),
+  );
 }
 
 /** A list of `[label, value]` pairs. */
 export function properties(entries) {
-  return h('dl.properties', entries.filter(Boolean).map(([label, value]) => [
-    h('dt', label), h('dd', value ?? UNKNOWN),
-  ]));
+  return h(
+    'dl.properties',
+    entries.filter(Boolean).map(([label, value]) => [h('dt', label), h('dd', value ?? UNKNOWN)]),
+  );
 }
 
 /** A button. `kind` is `primary`, `danger` or `quiet`. */
@@ -74,8 +116,11 @@ export function button(label, onclick, { symbol, kind, ...attributes } = {}) {
 }
 
 export function iconButton(label, symbol, onclick, attributes = {}) {
-  return h('button.button.quiet.square', { type: 'button', title: label, 'aria-label': label, onclick, ...attributes },
-    icon(symbol));
+  return h(
+    'button.button.quiet.square',
+    { type: 'button', title: label, 'aria-label': label, onclick, ...attributes },
+    icon(symbol),
+  );
 }
 
 /** The attributes of a button that changes the cluster. A read-only console disables it and gives the reason. */
@@ -97,8 +142,13 @@ export function copyButton(label, text) {
 
 /** Buttons of which exactly one is pressed. `options` maps values to labels. */
 export function segmented(label, options, selected, select) {
-  return h('div.segmented', { role: 'group', 'aria-label': label }, Object.entries(options).map(([value, text]) => (
-    h('button', { type: 'button', 'aria-pressed': value === selected, onclick: () => select(value) }, text))));
+  return h(
+    'div.segmented',
+    { role: 'group', 'aria-label': label },
+    Object.entries(options).map(([value, text]) =>
+      h('button', { type: 'button', 'aria-pressed': value === selected, onclick: () => select(value) }, text),
+    ),
+  );
 }
 
 export const topicLink = (name, query) => h('a.name', { href: href(['topics', name], query), title: name }, name);
@@ -111,6 +161,9 @@ export function brokerLink(id) {
 /** Shows the first items, and the number of the others. */
 export function firstOf(items, limit, view) {
   if (items.length === 0) return h('span.muted', UNKNOWN);
-  return h('span.inline-list', items.slice(0, limit).map((item) => view(item)),
-    items.length > limit && h('span.muted', `+${items.length - limit}`));
+  return h(
+    'span.inline-list',
+    items.slice(0, limit).map((item) => view(item)),
+    items.length > limit && h('span.muted', `+${items.length - limit}`),
+  );
 }

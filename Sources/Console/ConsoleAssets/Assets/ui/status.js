@@ -12,8 +12,15 @@ const STATE_TONES = {
   good: ['Stable', 'Running', 'Complete commit'],
   info: ['Ongoing', 'Prepare commit'],
   warning: [
-    'Preparing rebalance', 'Completing rebalance', 'Assigning', 'Reconciling', 'Not ready', 'Unassigned',
-    'Restarting', 'Prepare abort', 'Prepare epoch fence',
+    'Preparing rebalance',
+    'Completing rebalance',
+    'Assigning',
+    'Reconciling',
+    'Not ready',
+    'Unassigned',
+    'Restarting',
+    'Prepare abort',
+    'Prepare epoch fence',
   ],
   bad: ['Failed', 'Dead'],
 };
@@ -69,7 +76,12 @@ export function whenLoaded(resource, view) {
   }
   if (!error) return loading();
   const [symbol, title] = ERROR_STATES[error.code] ?? ['warning', 'The request failed'];
-  return emptyState(symbol, title, error.message, button('Try again', () => resource.refresh(), { symbol: 'sync' }));
+  return emptyState(
+    symbol,
+    title,
+    error.message,
+    button('Try again', () => resource.refresh(), { symbol: 'sync' }),
+  );
 }
 
 /** A bar that shows `value` as a share of `total`. The caller shows the number next to it. */

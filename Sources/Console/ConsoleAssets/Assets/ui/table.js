@@ -32,15 +32,46 @@ export function table({ label, rows, columns, key, search, controls, empty, pref
   const page = Math.max(1, Math.min(parseInt(param(`${prefix}page`), 10) || 1, pageCount));
   const visible = sorted(matching, columns, state.sort).slice((page - 1) * pageSize, page * pageSize);
   return [
-    ((search && rows.length > 0) || controls) && h('div.toolbar',
-      search && searchBox(`Filter ${label}`, state.filter, (text) => state.update('q', text)), controls),
+    ((search && rows.length > 0) || controls) &&
+      h(
+        'div.toolbar',
+        search && searchBox(`Filter ${label}`, state.filter, (text) => state.update('q', text)),
+        controls,
+      ),
     rows.length === 0 && (empty ?? emptyState('search', `No ${label}`)),
-    rows.length > 0 && matching.length === 0
-      && emptyState('search', `No ${label} match the filter`, null, button('Clear', () => state.update('q', null))),
-    visible.length > 0 && h('div.table-scroll', h('table', { 'aria-label': label },
-      h('thead', h('tr', columns.map((column) => headerCell(column, state)))),
-      h('tbody', visible.map((row) => h('tr', { key: key(row) }, columns.map((column) => (
-        h('td', { class: alignment(column) }, (column.cell ?? column.value)(row))))))))),
+    rows.length > 0 &&
+      matching.length === 0 &&
+      emptyState(
+        'search',
+        `No ${label} match the filter`,
+        null,
+        button('Clear', () => state.update('q', null)),
+      ),
+    visible.length > 0 &&
+      h(
+        'div.table-scroll',
+        h(
+          'table',
+          { 'aria-label': label },
+          h(
+            'thead',
+            h(
+              'tr',
+              columns.map((column) => headerCell(column, state)),
+            ),
+          ),
+          h(
+            'tbody',
+            visible.map((row) =>
+              h(
+                'tr',
+                { key: key(row) },
+                columns.map((column) => h('td', { class: alignment(column) }, (column.cell ?? column.value)(row))),
+              ),
+            ),
+          ),
+        ),
+      ),
     pageCount > 1 && pager({ page, pageCount, pageSize, total: matching.length }, (to) => state.update('page', to)),
   ];
 }
@@ -71,9 +102,16 @@ function headerCell(column, { sort, update }) {
   const [ascending, descending] = [sortName(column), `-${sortName(column)}`];
   const [first, second] = column.isNumeric ? [descending, ascending] : [ascending, descending];
   const order = (sort === ascending && 'ascending') || (sort === descending && 'descending') || null;
-  return h('th', { ...attributes, 'aria-sort': order },
-    h('button', { type: 'button', onclick: () => update('sort', sort === first ? second : first) },
-      column.label, order && icon(order === 'ascending' ? 'up' : 'down')));
+  return h(
+    'th',
+    { ...attributes, 'aria-sort': order },
+    h(
+      'button',
+      { type: 'button', onclick: () => update('sort', sort === first ? second : first) },
+      column.label,
+      order && icon(order === 'ascending' ? 'up' : 'down'),
+    ),
+  );
 }
 
 /** The buttons at either end stay focusable, so that paging with the keyboard does not lose the focus. */
@@ -83,7 +121,11 @@ function pager({ page, pageCount, pageSize, total }, select) {
     return iconButton(label, symbol, () => exists && select(target), { 'aria-disabled': !exists });
   };
   const [first, last] = [(page - 1) * pageSize + 1, Math.min(page * pageSize, total)];
-  return h('nav.pager', { 'aria-label': 'Pages' },
+  return h(
+    'nav.pager',
+    { 'aria-label': 'Pages' },
     h('span.muted', `${count(first)}–${count(last)} of ${count(total)}`),
-    step('Previous page', 'left', page - 1), step('Next page', 'right', page + 1));
+    step('Previous page', 'left', page - 1),
+    step('Next page', 'right', page + 1),
+  );
 }

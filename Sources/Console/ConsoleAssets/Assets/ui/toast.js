@@ -21,6 +21,9 @@ export function toast(text, tone = 'good') {
 }
 
 export function toasts() {
-  return h('div.toasts', { role: 'status' }, messages.map(({ id, text, tone }) => (
-    h('div.toast', { key: id, class: tone }, icon(tone), h('span', text)))));
+  return h(
+    'div.toasts',
+    { role: 'status' },
+    messages.map(({ id, text, tone }) => h('div.toast', { key: id, class: tone }, icon(tone), h('span', text))),
+  );
 }

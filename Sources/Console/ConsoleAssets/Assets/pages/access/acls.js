@@ -25,20 +25,24 @@ const label = (constant) => words(constant).replace(/ id$/, ' ID');
 const options = (constants) => constants.map((constant) => [constant, label(constant)]);
 
 function sentence({ permission, principal, operation, resourceType, resourceName, patternType, host }) {
-  return `${words(permission)} ${principal} the operation ${words(operation)} on ${label(resourceType)} `
-    + `${patternType === 'PREFIXED' ? 'prefix ' : ''}${resourceName} from ${host === '*' ? 'any host' : host}`;
+  return (
+    `${words(permission)} ${principal} the operation ${words(operation)} on ${label(resourceType)} ` +
+    `${patternType === 'PREFIXED' ? 'prefix ' : ''}${resourceName} from ${host === '*' ? 'any host' : host}`
+  );
 }
 
 const COLUMNS = [
   { label: 'Principal', value: (acl) => acl.principal, cell: (acl) => h('strong.name', acl.principal) },
   {
-    label: 'Permission', value: (acl) => acl.permission,
+    label: 'Permission',
+    value: (acl) => acl.permission,
     cell: (acl) => badge(acl.permission === 'ALLOW' ? 'good' : 'bad', words(acl.permission)),
   },
   { label: 'Operation', value: (acl) => words(acl.operation) },
   { label: 'Resource type', value: (acl) => label(acl.resourceType) },
   {
-    label: 'Resource', value: (acl) => acl.resourceName,
+    label: 'Resource',
+    value: (acl) => acl.resourceName,
     cell: (acl) => [h('code.name', acl.resourceName), acl.patternType === 'PREFIXED' && [' ', tag('Prefix')]],
   },
   { label: 'Host', value: (acl) => (acl.host === '*' ? 'Any' : acl.host) },
@@ -53,12 +57,25 @@ export default function aclsPage() {
       description: 'A Deny entry takes precedence over any Allow entry.',
       actions: resource.data?.enabled && button('Add ACL', openCreation, writes({ symbol: 'plus', kind: 'primary' })),
     }),
-    card({}, whenLoaded(resource, ({ enabled, acls }) => table({
-      label: 'ACLs', rows: acls, columns: COLUMNS, key: sentence, search: sentence,
-      empty: enabled ? emptyState('shield', 'No ACLs', 'Add an ACL to grant a principal access to a resource.')
-        : emptyState('shield', 'Authorization is off', ['Every client may perform every operation. To use ACLs, set ',
-          h('code', 'authorizer.class.name'), ' on every node.']),
-    }))),
+    card(
+      {},
+      whenLoaded(resource, ({ enabled, acls }) =>
+        table({
+          label: 'ACLs',
+          rows: acls,
+          columns: COLUMNS,
+          key: sentence,
+          search: sentence,
+          empty: enabled
+            ? emptyState('shield', 'No ACLs', 'Add an ACL to grant a principal access to a resource.')
+            : emptyState('shield', 'Authorization is off', [
+                'Every client may perform every operation. To use ACLs, set ',
+                h('code', 'authorizer.class.name'),
+                ' on every node.',
+              ]),
+        }),
+      ),
+    ),
   ];
 }
 
@@ -69,14 +86,21 @@ function openCreation() {
     fields: ({ resourceType = 'TOPIC', permission }) => [
       fieldRow(
         textField('Principal', 'principal', { required: true, placeholder: 'User:alice' }),
-        textField('Host', 'host', { required: true, value: '*' })),
+        textField('Host', 'host', { required: true, value: '*' }),
+      ),
       fieldRow(
         selectField('Resource type', 'resourceType', options(Object.keys(OPERATIONS))),
         selectField('Operation', 'operation', options([...OPERATIONS[resourceType], 'ALL'])),
-        selectField('Permission', 'permission', options(['ALLOW', 'DENY']))),
-      resourceType !== 'CLUSTER' && fieldRow(
-        textField('Resource name', 'resourceName', { required: true, hint: '* matches every name.' }),
-        selectField('Match', 'patternType', [['LITERAL', 'The exact name'], ['PREFIXED', 'Names with this prefix']])),
+        selectField('Permission', 'permission', options(['ALLOW', 'DENY'])),
+      ),
+      resourceType !== 'CLUSTER' &&
+        fieldRow(
+          textField('Resource name', 'resourceName', { required: true, hint: '* matches every name.' }),
+          selectField('Match', 'patternType', [
+            ['LITERAL', 'The exact name'],
+            ['PREFIXED', 'Names with this prefix'],
+          ]),
+        ),
       permission === 'DENY' && notice('warning', 'Matching clients lose their access immediately.'),
     ],
     submit: async (acl) => {

@@ -22,17 +22,30 @@ const LIMITS = [
 ];
 
 function describe({ entity }) {
-  return Object.entries(entity).map(([type, name]) => `${ENTITY_LABELS[type]} ${name ?? '(default)'}`).join(', ');
+  return Object.entries(entity)
+    .map(([type, name]) => `${ENTITY_LABELS[type]} ${name ?? '(default)'}`)
+    .join(', ');
 }
 
 const COLUMNS = [
   {
-    label: 'Applies to', value: describe,
-    cell: ({ entity }) => h('span.inline-list', Object.entries(entity).map(([type, name]) => (
-      h('span', tag(ENTITY_LABELS[type]), ' ', name === null ? h('em', 'default') : h('strong.name', name))))),
+    label: 'Applies to',
+    value: describe,
+    cell: ({ entity }) =>
+      h(
+        'span.inline-list',
+        Object.entries(entity).map(([type, name]) =>
+          h('span', tag(ENTITY_LABELS[type]), ' ', name === null ? h('em', 'default') : h('strong.name', name)),
+        ),
+      ),
   },
-  ...LIMITS.map(({ name, label, format }) => (
-    numberColumn(label, (quota) => quota.limits[name], (value) => (value === undefined ? UNKNOWN : format(value))))),
+  ...LIMITS.map(({ name, label, format }) =>
+    numberColumn(
+      label,
+      (quota) => quota.limits[name],
+      (value) => (value === undefined ? UNKNOWN : format(value)),
+    ),
+  ),
   {
     cell: (quota) => [
       iconButton(`Edit the quota of ${describe(quota)}`, 'edit', () => openQuota(quota), writes()),
@@ -48,10 +61,19 @@ export default function quotasPage() {
       description: 'Each broker enforces these limits separately, by delaying its responses.',
       actions: button('Add quota', () => openQuota(null), writes({ symbol: 'plus', kind: 'primary' })),
     }),
-    card({}, whenLoaded(poll('quotas', {}, 5), ({ quotas }) => table({
-      label: 'quotas', rows: quotas, columns: COLUMNS, key: describe, search: describe,
-      empty: emptyState('gauge', 'No quotas', 'Add a quota to limit a user, a client ID or an IP address.'),
-    }))),
+    card(
+      {},
+      whenLoaded(poll('quotas', {}, 5), ({ quotas }) =>
+        table({
+          label: 'quotas',
+          rows: quotas,
+          columns: COLUMNS,
+          key: describe,
+          search: describe,
+          empty: emptyState('gauge', 'No quotas', 'Add a quota to limit a user, a client ID or an IP address.'),
+        }),
+      ),
+    ),
   ];
 }
 
@@ -67,15 +89,24 @@ function openQuota(quota) {
     action: 'Save',
     fields: (values) => [
       !quota && selectField('Applies to', 'scope', SCOPES),
-      !quota && fieldRow(entityTypes(values).map((type) => (
-        textField(ENTITY_LABELS[type], type, { hint: 'Leave it empty to set the default.' })))),
-      h('div.field-grid', limitsFor(values).map(({ name, label, unit }) => (
-        numberField(label, name, { step: 'any', placeholder: 'Unlimited', value: quota?.limits[name], hint: unit })))),
+      !quota &&
+        fieldRow(
+          entityTypes(values).map((type) =>
+            textField(ENTITY_LABELS[type], type, { hint: 'Leave it empty to set the default.' }),
+          ),
+        ),
+      h(
+        'div.field-grid',
+        limitsFor(values).map(({ name, label, unit }) =>
+          numberField(label, name, { step: 'any', placeholder: 'Unlimited', value: quota?.limits[name], hint: unit }),
+        ),
+      ),
     ],
     submit: async (values) => {
-      const entity = quota?.entity
-        ?? Object.fromEntries(entityTypes(values).map((type) => [type, values[type] || null]));
-      const entered = limitsFor(values).filter(({ name }) => values[name])
+      const entity =
+        quota?.entity ?? Object.fromEntries(entityTypes(values).map((type) => [type, values[type] || null]));
+      const entered = limitsFor(values)
+        .filter(({ name }) => values[name])
         .map(({ name }) => [name, Number(values[name])]);
       if (entered.length === 0) throw new Error('Enter at least one limit.');
       const limits = { ...removalOf(quota), ...Object.fromEntries(entered) };

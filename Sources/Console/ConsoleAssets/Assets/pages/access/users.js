@@ -20,8 +20,12 @@ const COLUMNS = [
   {
     cell: (row) => [
       iconButton(`Change the ${row.mechanism} password of ${row.name}`, 'edit', () => openPassword(row), writes()),
-      iconButton(`Delete the ${row.mechanism} credential of ${row.name}`, 'trash',
-        () => confirmDeletion(row), writes()),
+      iconButton(
+        `Delete the ${row.mechanism} credential of ${row.name}`,
+        'trash',
+        () => confirmDeletion(row),
+        writes(),
+      ),
     ],
   },
 ];
@@ -33,12 +37,19 @@ export default function usersPage() {
       description: 'SCRAM credentials. Users of PLAIN, OAuth, Kerberos and TLS certificates are managed elsewhere.',
       actions: button('Add user', () => openPassword(null), writes({ symbol: 'plus', kind: 'primary' })),
     }),
-    card({}, whenLoaded(poll('users', {}, 5), ({ users }) => table({
-      label: 'users',
-      rows: users.flatMap(({ name, credentials }) => credentials.map((credential) => ({ name, ...credential }))),
-      columns: COLUMNS, key: (row) => `${row.mechanism} ${row.name}`, search: (row) => row.name,
-      empty: emptyState('user', 'No users', 'Add a user to let clients authenticate with SCRAM.'),
-    }))),
+    card(
+      {},
+      whenLoaded(poll('users', {}, 5), ({ users }) =>
+        table({
+          label: 'users',
+          rows: users.flatMap(({ name, credentials }) => credentials.map((credential) => ({ name, ...credential }))),
+          columns: COLUMNS,
+          key: (row) => `${row.mechanism} ${row.name}`,
+          search: (row) => row.name,
+          empty: emptyState('user', 'No users', 'Add a user to let clients authenticate with SCRAM.'),
+        }),
+      ),
+    ),
   ];
 }
 

@@ -20,8 +20,9 @@ export default function brokerPage(id) {
       badges: broker && brokerBadges(resource.data, broker),
       description: broker && [brokerAddress(broker), broker.problem].filter(Boolean).join(' · '),
     }),
-    whenLoaded(resource, () => (
-      broker ? content(broker) : emptyState('search', 'Not found', 'The cluster has no broker with this ID.'))),
+    whenLoaded(resource, () =>
+      broker ? content(broker) : emptyState('search', 'Not found', 'The cluster has no broker with this ID.'),
+    ),
   ];
 }
 
@@ -34,23 +35,31 @@ function content(broker) {
       { label: 'Out of sync', value: count(broker.outOfSync), tone: broker.outOfSync > 0 && 'warning' },
       { label: 'Size on disk', value: details.data && bytes(sum(details.data.logDirs, (row) => row.size)) },
     ]),
-    details ? whenLoaded(details, ({ logDirs, configs }) => [
-      card({ title: 'Log directories' }, directoryTable(logDirs)),
-      card({ title: 'Configuration' }, configTable(configs)),
-    ]) : card({}, emptyState('bad', 'The broker is down', 'Its disks and configuration appear when it is up again.')),
+    details
+      ? whenLoaded(details, ({ logDirs, configs }) => [
+          card({ title: 'Log directories' }, directoryTable(logDirs)),
+          card({ title: 'Configuration' }, configTable(configs)),
+        ])
+      : card({}, emptyState('bad', 'The broker is down', 'Its disks and configuration appear when it is up again.')),
   ];
 }
 
 function diskUse({ totalBytes, usableBytes }) {
   if (!totalBytes) return UNKNOWN;
   const share = 1 - usableBytes / totalBytes;
-  return h('span.with-bar', `${Math.round(100 * share)} % of ${bytes(totalBytes)}`,
-    bar(share, 1, share > 0.85 ? 'warning' : 'info'));
+  return h(
+    'span.with-bar',
+    `${Math.round(100 * share)} % of ${bytes(totalBytes)}`,
+    bar(share, 1, share > 0.85 ? 'warning' : 'info'),
+  );
 }
 
 function directoryTable(rows) {
   return table({
-    label: 'log directories', rows, key: (row) => row.path, prefix: 'directory-',
+    label: 'log directories',
+    rows,
+    key: (row) => row.path,
+    prefix: 'directory-',
     columns: [
       { label: 'Path', cell: (row) => h('code.value', row.path) },
       { label: 'Status', cell: (row) => (row.error ? badge('bad', row.error) : badge('good', 'Online')) },

@@ -25,12 +25,15 @@ function brokerTable(cluster) {
     return { ...numberColumn(label, (broker) => broker[name]), cell };
   };
   return table({
-    label: 'brokers', rows: cluster.brokers, key: (broker) => broker.id,
+    label: 'brokers',
+    rows: cluster.brokers,
+    key: (broker) => broker.id,
     search: (broker) => `${broker.id} ${brokerAddress(broker)}`,
     columns: [
       { label: 'Broker', value: (broker) => broker.id, cell: (broker) => brokerLink(broker.id) },
       {
-        label: 'Status', value: (broker) => broker.state,
+        label: 'Status',
+        value: (broker) => broker.state,
         cell: (broker) => h('span.inline-list', brokerBadges(cluster, broker)),
       },
       { label: 'Address', value: (broker) => brokerAddress({ ...broker, rack: null }) },
@@ -51,18 +54,27 @@ function quorumCard({ quorum, time }) {
   ];
   const isFetching = ({ lastFetch }) => lastFetch !== null && time - lastFetch < SILENCE_MAX_MS;
   const description = `Epoch ${quorum.epoch}, high watermark ${count(quorum.highWatermark)}`;
-  return card({ title: 'Metadata quorum', description }, table({
-    label: 'quorum members', rows, key: (row) => row.id, prefix: 'quorum-',
-    columns: [
-      { label: 'Node', value: (row) => `Node ${row.id}` },
-      {
-        label: 'Role', value: (row) => row.role,
-        cell: (row) => (row.role === 'Leader' ? badge('info', 'Active controller', 'cluster')
-          : h('span.inline-list', tag(row.role), !isFetching(row) && badge('warning', 'Not fetching'))),
-      },
-      numberColumn('Log end offset', (row) => (row.logEndOffset < 0 ? null : row.logEndOffset)),
-      numberColumn('Lag', (row) => (row.logEndOffset < 0 ? null : row.lag)),
-      numberColumn('Time since last fetch', (row) => row.lastFetch && Math.max(0, time - row.lastFetch), duration),
-    ],
-  }));
+  return card(
+    { title: 'Metadata quorum', description },
+    table({
+      label: 'quorum members',
+      rows,
+      key: (row) => row.id,
+      prefix: 'quorum-',
+      columns: [
+        { label: 'Node', value: (row) => `Node ${row.id}` },
+        {
+          label: 'Role',
+          value: (row) => row.role,
+          cell: (row) =>
+            row.role === 'Leader'
+              ? badge('info', 'Active controller', 'cluster')
+              : h('span.inline-list', tag(row.role), !isFetching(row) && badge('warning', 'Not fetching')),
+        },
+        numberColumn('Log end offset', (row) => (row.logEndOffset < 0 ? null : row.logEndOffset)),
+        numberColumn('Lag', (row) => (row.logEndOffset < 0 ? null : row.lag)),
+        numberColumn('Time since last fetch', (row) => row.lastFetch && Math.max(0, time - row.lastFetch), duration),
+      ],
+    }),
+  );
 }

@@ -13,13 +13,18 @@ export default function doctorPage() {
   return [
     pageHeader({
       title: 'Doctor',
-      description: ['The checks of ', h('code', 'martlet doctor'),
-        resource.data && `, last run at ${clock(resource.data.time)}`, '.'],
+      description: [
+        'The checks of ',
+        h('code', 'martlet doctor'),
+        resource.data && `, last run at ${clock(resource.data.time)}`,
+        '.',
+      ],
       actions: runAgainButton(resource),
     }),
     whenLoaded(resource, ({ examined, findings }) => [
       figures(Object.entries(examined).map(([name, total]) => ({ label: words(name), value: count(total) }))),
-      findings.length > 0 ? findingCards(findings)
+      findings.length > 0
+        ? findingCards(findings)
         : card({}, emptyState('good', 'No problems found', 'Every check passed.')),
     ]),
   ];
@@ -32,20 +37,28 @@ export function diagnosis(kind, name) {
     card({ title: 'Diagnosis', description: summary, actions: runAgainButton(resource) }),
     unavailableEvidence.map((sentence) => notice('info', sentence)),
     findingCards(findings),
-    observations.length > 0 && card({ title: 'Observations' },
-      h('div.card-body', codeBlock('Observations', observations.join('\n')))),
+    observations.length > 0 &&
+      card({ title: 'Observations' }, h('div.card-body', codeBlock('Observations', observations.join('\n')))),
   ]);
 }
 
 function runAgainButton(resource) {
   return button(resource.isLoading ? 'Running…' : 'Run again', () => resource.isLoading || resource.refresh(), {
-    symbol: 'sync', 'aria-busy': resource.isLoading,
+    symbol: 'sync',
+    'aria-busy': resource.isLoading,
   });
 }
 
 function findingCards(findings) {
-  return findings.map((finding) => h('article.card.finding',
-    h('div.actions', badge(SEVERITY_TONES[finding.severity], words(finding.severity)), tag(finding.check)),
-    h('h2', finding.problem),
-    properties([['Evidence', finding.evidence], ['What to do', finding.remedy]])));
+  return findings.map((finding) =>
+    h(
+      'article.card.finding',
+      h('div.actions', badge(SEVERITY_TONES[finding.severity], words(finding.severity)), tag(finding.check)),
+      h('h2', finding.problem),
+      properties([
+        ['Evidence', finding.evidence],
+        ['What to do', finding.remedy],
+      ]),
+    ),
+  );
 }

@@ -46,17 +46,24 @@ function denseLayouts(topics, brokers, width) {
     for (const id of partition.replicas) hosted.get(id)?.push(partition);
   }
   const most = Math.max(1, ...[...hosted.values()].map((partitions) => partitions.length));
-  const fitting = Math.floor(Math.sqrt(width * DENSE.height / most));
+  const fitting = Math.floor(Math.sqrt((width * DENSE.height) / most));
   const pitch = Math.min(DENSE.pitchMax, Math.max(DENSE.pitchMin, fitting));
   const columns = Math.max(1, Math.floor(width / pitch));
   const shared = { width, height: Math.ceil(most / columns) * pitch, size: pitch - (pitch > 9 ? 2 : 1), labels: [] };
-  return new Map([...hosted].map(([id, partitions]) => (
-    [id, { ...shared, tiles: grid(partitions, { columns, pitch, left: 0, top: 0 }) }])));
+  return new Map(
+    [...hosted].map(([id, partitions]) => [
+      id,
+      { ...shared, tiles: grid(partitions, { columns, pitch, left: 0, top: 0 }) },
+    ]),
+  );
 }
 
 function grid(partitions, { columns, pitch, left, top }) {
-  return partitions.map((partition, index) => (
-    { partition, x: left + (index % columns) * pitch, y: top + Math.floor(index / columns) * pitch }));
+  return partitions.map((partition, index) => ({
+    partition,
+    x: left + (index % columns) * pitch,
+    y: top + Math.floor(index / columns) * pitch,
+  }));
 }
 
 /** Returns the tile at a point, counting the gap after a tile as part of it. */

@@ -20,13 +20,16 @@ export function movePaths(map, moves) {
   const shown = new Set([...map.layouts.values()].flatMap(({ tiles }) => tiles.map((tile) => tile.partition.name)));
   const visible = [...moves].filter(([name]) => shown.has(name));
   const stride = Math.ceil(visible.length / PATHS_MAX);
-  return visible.filter((_, index) => index % stride === 0).map(([name, move]) => {
-    const [from, to] = [centre(map, move.from, name), centre(map, move.to, name)];
-    if (!from || !to) return null;
-    const rise = Math.min(60, Math.abs(to.x - from.x) / 8);
-    const d = `M${from.x} ${from.y}Q${(from.x + to.x) / 2} ${Math.min(from.y, to.y) - rise} ${to.x} ${to.y}`;
-    return { key: `${name} ${move.time}`, d };
-  }).filter(Boolean);
+  return visible
+    .filter((_, index) => index % stride === 0)
+    .map(([name, move]) => {
+      const [from, to] = [centre(map, move.from, name), centre(map, move.to, name)];
+      if (!from || !to) return null;
+      const rise = Math.min(60, Math.abs(to.x - from.x) / 8);
+      const d = `M${from.x} ${from.y}Q${(from.x + to.x) / 2} ${Math.min(from.y, to.y) - rise} ${to.x} ${to.y}`;
+      return { key: `${name} ${move.time}`, d };
+    })
+    .filter(Boolean);
 }
 
 /** The paths pass below the tiles, and the outlines of the selected partition's replicas lie above them. */
@@ -37,8 +40,13 @@ export function overlay(map, paths, selected) {
     return point && h('rect', { x: point.x - size / 2, y: point.y - size / 2, width: size, height: size, rx: 5 });
   });
   return [
-    h('svg.map-overlay', { 'aria-hidden': true }, paths.map(({ key, d }) => (
-      h('g.move', { key }, h('path.trail', { d, pathLength: 1 }), h('path.head', { d, pathLength: 1 }))))),
+    h(
+      'svg.map-overlay',
+      { 'aria-hidden': true },
+      paths.map(({ key, d }) =>
+        h('g.move', { key }, h('path.trail', { d, pathLength: 1 }), h('path.head', { d, pathLength: 1 })),
+      ),
+    ),
     h('svg.map-overlay.outlines', { 'aria-hidden': true }, outlines),
   ];
 }
@@ -51,13 +59,21 @@ export function tooltip(map, brokerID, partition, lags) {
     element.style.left = `${Math.max(0, Math.min(point.x - element.offsetWidth / 2, leftMax))}px`;
     element.style.top = `${point.y + 16}px`;
   };
-  return h('div.map-announcer', { 'aria-live': 'polite', 'aria-atomic': true },
-    point && h('div.map-tooltip', { updated: place },
-      h('strong.name', partition.name),
-      properties([
-        ['Leader', partition.leader < 0 ? 'None' : `Broker ${partition.leader}, epoch ${partition.epoch}`],
-        ['Replicas', replicaList(partition)],
-        ...lags.filter(({ topic, partition: index }) => topic === partition.topic && index === partition.index)
-          .map(({ broker, lag }) => lag !== null && [`Broker ${broker}`, `${count(lag)} records behind`]),
-      ])));
+  return h(
+    'div.map-announcer',
+    { 'aria-live': 'polite', 'aria-atomic': true },
+    point &&
+      h(
+        'div.map-tooltip',
+        { updated: place },
+        h('strong.name', partition.name),
+        properties([
+          ['Leader', partition.leader < 0 ? 'None' : `Broker ${partition.leader}, epoch ${partition.epoch}`],
+          ['Replicas', replicaList(partition)],
+          ...lags
+            .filter(({ topic, partition: index }) => topic === partition.topic && index === partition.index)
+            .map(({ broker, lag }) => lag !== null && [`Broker ${broker}`, `${count(lag)} records behind`]),
+        ]),
+      ),
+  );
 }

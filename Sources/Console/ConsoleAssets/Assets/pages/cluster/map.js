@@ -21,10 +21,12 @@ const NAVIGATION_KEYS = ['ArrowLeft', 'ArrowRight', 'ArrowUp', 'ArrowDown', 'Hom
 function createState() {
   const state = { width: 0, canvases: new Map(), cursor: null };
   // All cards have the same width. The redraw changes their height, which must not happen inside the callback.
-  state.observer = new ResizeObserver(([entry]) => requestAnimationFrame(() => {
-    state.width = Math.floor(entry.contentRect.width);
-    redraw();
-  }));
+  state.observer = new ResizeObserver(([entry]) =>
+    requestAnimationFrame(() => {
+      state.width = Math.floor(entry.contentRect.width);
+      redraw();
+    }),
+  );
   state.dispose = () => state.observer.disconnect();
   return state;
 }
@@ -33,26 +35,42 @@ function createState() {
 export function partitionMap(cluster, lags) {
   const state = retain('partition map', createState);
   const [filter, showsInternal] = [param('topic'), param('internal') === 'true'];
-  const topics = memoize('mapped topics', [cluster.topics, filter, showsInternal], () => (
-    cluster.topics.filter((topic) => (showsInternal || !isInternal(topic)) && topic.name.includes(filter.trim()))));
-  const layouts = memoize('layouts', [topics, state.width, cluster.brokers.map(({ id }) => id).join()], () => (
-    layOut(state.width > 0 ? topics : [], cluster.brokers, state.width)));
+  const topics = memoize('mapped topics', [cluster.topics, filter, showsInternal], () =>
+    cluster.topics.filter((topic) => (showsInternal || !isInternal(topic)) && topic.name.includes(filter.trim())),
+  );
+  const layouts = memoize('layouts', [topics, state.width, cluster.brokers.map(({ id }) => id).join()], () =>
+    layOut(state.width > 0 ? topics : [], cluster.brokers, state.width),
+  );
   const map = { layouts, canvases: state.canvases };
-  const paths = memoize('paths', [layouts, cluster.moves], () => (
-    cluster.moves.size > 0 ? movePaths(map, cluster.moves) : []));
+  const paths = memoize('paths', [layouts, cluster.moves], () =>
+    cluster.moves.size > 0 ? movePaths(map, cluster.moves) : [],
+  );
   const selected = selectedTile(state, layouts.get(state.cursor?.brokerID))?.partition;
   const actions = [
     checkbox('Internal topics', showsInternal, (internal) => setParams({ internal })),
     searchBox('Filter topics', filter, (topic) => setParams({ topic })),
   ];
-  return card({ title: 'Partition map', actions },
-    h('div.map',
+  return card(
+    { title: 'Partition map', actions },
+    h(
+      'div.map',
       cluster.brokers.map((broker) => brokerCard(cluster, broker, lags, tiles(state, cluster, broker, layouts))),
       overlay(map, paths, selected),
-      tooltip(map, state.cursor?.brokerID, selected, lags)),
-    topics.length > 0 ? legend() : h('p.map-legend', filter ? 'No topic matches the filter.' : [
-      'The cluster has no topics yet. ', h('a', { href: href(['topics']) }, 'Create one'), ' to see its replicas here.',
-    ]));
+      tooltip(map, state.cursor?.brokerID, selected, lags),
+    ),
+    topics.length > 0
+      ? legend()
+      : h(
+          'p.map-legend',
+          filter
+            ? 'No topic matches the filter.'
+            : [
+                'The cluster has no topics yet. ',
+                h('a', { href: href(['topics']) }, 'Create one'),
+                ' to see its replicas here.',
+              ],
+        ),
+  );
 }
 
 function selectedTile(state, layout) {
@@ -62,22 +80,37 @@ function selectedTile(state, layout) {
 function brokerCard(cluster, broker, lags, canvas) {
   const isDown = isUnavailable(broker);
   const inSync = isDown ? 0 : broker.replicas - broker.outOfSync;
-  const lag = sum(lags.filter((replica) => replica.broker === broker.id), (replica) => replica.lag);
-  return h('article.broker', { key: broker.id, class: isDown && 'is-down', 'aria-label': `Broker ${broker.id}` },
-    h('header',
-      h('h3', h('a', { href: href(['brokers', broker.id]) }, `Broker ${broker.id}`)), brokerBadges(cluster, broker)),
+  const lag = sum(
+    lags.filter((replica) => replica.broker === broker.id),
+    (replica) => replica.lag,
+  );
+  return h(
+    'article.broker',
+    { key: broker.id, class: isDown && 'is-down', 'aria-label': `Broker ${broker.id}` },
+    h(
+      'header',
+      h('h3', h('a', { href: href(['brokers', broker.id]) }, `Broker ${broker.id}`)),
+      brokerBadges(cluster, broker),
+    ),
     h('p.muted.broker-address', brokerAddress(broker), lag > 0 && ` · ${compact(lag)} records behind`),
-    h('div.broker-counts',
+    h(
+      'div.broker-counts',
       h('span', h('strong', count(broker.leaders)), broker.leaders === 1 ? ' leader' : ' leaders'),
-      h('span.with-bar',
+      h(
+        'span.with-bar',
         h('span', h('strong', count(inSync)), ` of ${count(broker.replicas)} in sync`),
-        bar(inSync, broker.replicas, inSync < broker.replicas ? 'warning' : 'good'))),
-    canvas);
+        bar(inSync, broker.replicas, inSync < broker.replicas ? 'warning' : 'good'),
+      ),
+    ),
+    canvas,
+  );
 }
 
 function tiles(state, cluster, broker, layouts) {
   const layout = layouts.get(broker.id);
-  const select = (tile) => { state.cursor = tile ? { brokerID: broker.id, name: tile.partition.name } : null; };
+  const select = (tile) => {
+    state.cursor = tile ? { brokerID: broker.id, name: tile.partition.name } : null;
+  };
   const open = (tile) => tile && navigate(['topics', tile.partition.topic]);
   // The drawing is repeated only when one of these inputs has changed.
   const inputs = [layout, cluster.moves, broker.state, currentTheme(), devicePixelRatio];
@@ -116,7 +149,11 @@ function tiles(state, cluster, broker, layouts) {
 }
 
 function legend() {
-  return h('ul.map-legend', { key: currentTheme(), 'aria-label': 'Legend' },
-    Object.values(REPLICA_STYLES).map((style) => (
-      h('li', h('canvas', { 'aria-hidden': true, mounted: (canvas) => drawSample(canvas, style) }), style.label))));
+  return h(
+    'ul.map-legend',
+    { key: currentTheme(), 'aria-label': 'Legend' },
+    Object.values(REPLICA_STYLES).map((style) =>
+      h('li', h('canvas', { 'aria-hidden': true, mounted: (canvas) => drawSample(canvas, style) }), style.label),
+    ),
+  );
 }

@@ -26,14 +26,27 @@ export function liveCluster() {
 
 function underMinIsr(topics, minInSync) {
   const minimums = new Map(minInSync.map(({ topic, replicas }) => [topic, replicas]));
-  return new Set(topics.filter(({ name }) => minimums.has(name)).flatMap(({ partitions }) => partitions)
-    .filter(({ topic, leader, replicas, isr }) => (
-      leader >= 0 && isr.length < Math.min(minimums.get(topic), replicas.length))));
+  return new Set(
+    topics
+      .filter(({ name }) => minimums.has(name))
+      .flatMap(({ partitions }) => partitions)
+      .filter(
+        ({ topic, leader, replicas, isr }) =>
+          leader >= 0 && isr.length < Math.min(minimums.get(topic), replicas.length),
+      ),
+  );
 }
 
 function expand(topic) {
-  const partitions = topic.partitions.map(([leader, epoch, replicas, isr], index) => (
-    { name: partitionName(topic.name, index), topic: topic.name, index, leader, epoch, replicas, isr }));
+  const partitions = topic.partitions.map(([leader, epoch, replicas, isr], index) => ({
+    name: partitionName(topic.name, index),
+    topic: topic.name,
+    index,
+    leader,
+    epoch,
+    replicas,
+    isr,
+  }));
   return { ...topic, partitions };
 }
 

@@ -71,12 +71,15 @@ function summary(cluster) {
   return figures([
     { label: 'Brokers', value: up, note: `of ${brokers.length} up`, tone: up < brokers.length && 'warning' },
     {
-      label: 'Controller', value: controllerId === null ? 'Unknown' : `Node ${controllerId}`,
-      note: quorum && `epoch ${quorum.epoch}`, tone: lacksController(cluster) && 'bad',
+      label: 'Controller',
+      value: controllerId === null ? 'Unknown' : `Node ${controllerId}`,
+      note: quorum && `epoch ${quorum.epoch}`,
+      tone: lacksController(cluster) && 'bad',
     },
     { label: 'Partitions', value: count(totals.partitions), note: partitionsNote(cluster) },
     {
-      label: 'Under-replicated', value: problemCount(totals.underReplicated),
+      label: 'Under-replicated',
+      value: problemCount(totals.underReplicated),
       tone: totals.underReplicated > 0 && 'warning',
     },
     { label: 'Offline', value: problemCount(totals.offline), tone: totals.offline > 0 && 'bad' },
@@ -91,42 +94,63 @@ function partitionsNote({ topics }) {
 }
 
 function latestEvents() {
-  return card({ title: 'Latest events', actions: h('a', { href: href(['timeline']) }, 'Open the timeline') },
-    whenLoaded(poll('timeline', { limit: 4 }, 1), ({ events }) => eventList(events, { isBrief: true })));
+  return card(
+    { title: 'Latest events', actions: h('a', { href: href(['timeline']) }, 'Open the timeline') },
+    whenLoaded(poll('timeline', { limit: 4 }, 1), ({ events }) => eventList(events, { isBrief: true })),
+  );
 }
 
 function throughput({ history: { times, recordsPerSecond } }) {
-  return card({ title: 'Records per second' },
-    timeChart({ label: 'Records per second', times, values: recordsPerSecond, format: rate }));
+  return card(
+    { title: 'Records per second' },
+    timeChart({ label: 'Records per second', times, values: recordsPerSecond, format: rate }),
+  );
 }
 
 function unhealthyPartitions({ topics, underMinIsr }, lags) {
   const severity = (partition) => (partition.leader < 0 ? 2 : Number(underMinIsr.has(partition)));
-  const status = (row) => (underMinIsr.has(row) ? badge('bad', 'Under min ISR: rejects acks=all') : partitionBadge(row));
-  const rows = memoize('unhealthy partitions', [topics, underMinIsr.size], () => (
-    topics.toSorted((first, second) => isInternal(first) - isInternal(second))
-      .flatMap(({ partitions }) => partitions).filter((partition) => !isHealthy(partition))
-      .sort((first, second) => severity(second) - severity(first))));
-  const lagByName = new Map(lags.toSorted((first, second) => first.lag - second.lag)
-    .map(({ topic, partition, lag }) => [partitionName(topic, partition), lag]));
-  return rows.length > 0 && card({ title: 'Partitions that need attention' }, table({
-    label: 'partitions', rows, key: (row) => row.name, pageSize: 10,
-    columns: [
-      { label: 'Topic', value: (row) => row.topic, cell: (row) => topicLink(row.topic) },
-      numberColumn('Partition', (row) => row.index),
-      { label: 'Status', cell: status },
-      { label: 'Leader', value: (row) => row.leader, cell: (row) => brokerLink(row.leader) },
-      { label: 'Replicas', cell: replicaList },
-      numberColumn('Records behind', (row) => lagByName.get(row.name)),
-    ],
-  }));
+  const status = (row) =>
+    underMinIsr.has(row) ? badge('bad', 'Under min ISR: rejects acks=all') : partitionBadge(row);
+  const rows = memoize('unhealthy partitions', [topics, underMinIsr.size], () =>
+    topics
+      .toSorted((first, second) => isInternal(first) - isInternal(second))
+      .flatMap(({ partitions }) => partitions)
+      .filter((partition) => !isHealthy(partition))
+      .sort((first, second) => severity(second) - severity(first)),
+  );
+  const lagByName = new Map(
+    lags
+      .toSorted((first, second) => first.lag - second.lag)
+      .map(({ topic, partition, lag }) => [partitionName(topic, partition), lag]),
+  );
+  return (
+    rows.length > 0 &&
+    card(
+      { title: 'Partitions that need attention' },
+      table({
+        label: 'partitions',
+        rows,
+        key: (row) => row.name,
+        pageSize: 10,
+        columns: [
+          { label: 'Topic', value: (row) => row.topic, cell: (row) => topicLink(row.topic) },
+          numberColumn('Partition', (row) => row.index),
+          { label: 'Status', cell: status },
+          { label: 'Leader', value: (row) => row.leader, cell: (row) => brokerLink(row.leader) },
+          { label: 'Replicas', cell: replicaList },
+          numberColumn('Records behind', (row) => lagByName.get(row.name)),
+        ],
+      }),
+    )
+  );
 }
 
 function confirmElection() {
   confirmAction({
     title: 'Elect preferred leaders',
-    text: 'The leadership of every partition returns to its first replica, if that replica is in sync. Clients of the '
-      + 'affected partitions retry briefly.',
+    text:
+      'The leadership of every partition returns to its first replica, if that replica is in sync. Clients of the ' +
+      'affected partitions retry briefly.',
     action: 'Elect leaders',
     isDestructive: false,
     submit: async () => {

@@ -9,6 +9,7 @@ const warnings = () => (poll('set-aside', {}, 5).data?.findings ?? []).filter(({
 export const hasSetAsideRecords = () => warnings().length > 0;
 
 export function setAsideNotices() {
-  return warnings().map(({ problem, evidence, remedy }) => (
-    notice('warning', h('strong', problem), ` ${evidence}. To recover the records, ${remedy}.`)));
+  return warnings().map(({ problem, evidence, remedy }) =>
+    notice('warning', h('strong', problem), ` ${evidence}. To recover the records, ${remedy}.`),
+  );
 }

@@ -20,16 +20,27 @@ export default function timelinePage() {
 /** The events that match `scope`, which may name a `topic` or a `group`. */
 export function timeline(scope) {
   const [kind, text] = [param('kind'), param('q')];
-  const matches = (event) => (!kind || event.kind === kind)
-    && [event.summary, event.cause, ...event.partitions.map(({ topic }) => topic)].join(' ').toLowerCase()
+  const matches = (event) =>
+    (!kind || event.kind === kind) &&
+    [event.summary, event.cause, ...event.partitions.map(({ topic }) => topic)]
+      .join(' ')
+      .toLowerCase()
       .includes(text.trim().toLowerCase());
-  return card({},
-    h('div.toolbar',
+  return card(
+    {},
+    h(
+      'div.toolbar',
       searchBox('Filter events', text, (q) => setParams({ q })),
-      segmented('Kind of event', { '': 'All', ...KIND_LABELS }, kind, (selected) => setParams({ kind: selected }))),
+      segmented('Kind of event', { '': 'All', ...KIND_LABELS }, kind, (selected) => setParams({ kind: selected })),
+    ),
     whenLoaded(poll('timeline', { ...scope, limit: 200 }, 2), ({ events, source }) => [
-      source === 'polling' && notice('info', 'The console cannot read this cluster’s metadata log. It infers events '
-        + 'and their causes by comparing the cluster’s state over time, starting when it was first opened.'),
+      source === 'polling' &&
+        notice(
+          'info',
+          'The console cannot read this cluster’s metadata log. It infers events ' +
+            'and their causes by comparing the cluster’s state over time, starting when it was first opened.',
+        ),
       eventList(events.filter(matches)),
-    ]));
+    ]),
+  );
 }

@@ -53,17 +53,29 @@ function content(cluster, connector) {
     failure('Why the connector failed', trace),
     tasks.map((task) => failure(`Why task ${task.id} failed`, task.trace)),
     tasks.map(taskNotices),
-    card({ title: 'Tasks' }, table({
-      label: 'tasks', rows: tasks, key: (task) => task.id,
-      columns: [
-        { label: 'Task', value: (task) => `Task ${task.id}` },
-        { label: 'State', value: (task) => task.state, cell: (task) => stateBadge(task.state) },
-        { label: 'Worker', value: (task) => task.worker ?? UNKNOWN },
-        ...(tasks.some((task) => task.progress) ? [{ label: 'Progress', cell: progressCell }] : []),
-      ],
-    })),
-    card({ title: 'Topics' }, h('div.card-body', topics.length > 0 ? firstOf(topics, 50, topicLink)
-      : h('p.muted', 'The worker has not reported a topic for this connector.'))),
+    card(
+      { title: 'Tasks' },
+      table({
+        label: 'tasks',
+        rows: tasks,
+        key: (task) => task.id,
+        columns: [
+          { label: 'Task', value: (task) => `Task ${task.id}` },
+          { label: 'State', value: (task) => task.state, cell: (task) => stateBadge(task.state) },
+          { label: 'Worker', value: (task) => task.worker ?? UNKNOWN },
+          ...(tasks.some((task) => task.progress) ? [{ label: 'Progress', cell: progressCell }] : []),
+        ],
+      }),
+    ),
+    card(
+      { title: 'Topics' },
+      h(
+        'div.card-body',
+        topics.length > 0
+          ? firstOf(topics, 50, topicLink)
+          : h('p.muted', 'The worker has not reported a topic for this connector.'),
+      ),
+    ),
     card({ title: 'Configuration', actions: edit }, h('div.card-body', properties(settings))),
   ];
 }
@@ -73,30 +85,35 @@ function actions(target, state) {
     await post('connectors/action', { ...target, action, confirm: target.name });
     return `The request to ${action} ${target.name} was accepted.`;
   };
-  const immediately = (action) => () => request(action).then(toast, (error) => toast(error.message, 'bad'))
-    .then(refreshAll);
-  const confirmStop = () => confirmAction({
-    title: 'Stop connector',
-    text: 'The connector and its tasks will shut down. Its configuration and offsets remain.',
-    action: 'Stop connector',
-    submit: () => request('stop'),
-  });
-  const confirmDeletion = () => confirmAction({
-    title: 'Delete connector',
-    text: 'The connector will stop, and its configuration will be deleted. Its offsets remain.',
-    action: 'Delete connector',
-    typeToConfirm: target.name,
-    submit: async () => {
-      const message = await request('delete');
-      navigate(['connectors']);
-      return message;
-    },
-  });
+  const immediately = (action) => () =>
+    request(action)
+      .then(toast, (error) => toast(error.message, 'bad'))
+      .then(refreshAll);
+  const confirmStop = () =>
+    confirmAction({
+      title: 'Stop connector',
+      text: 'The connector and its tasks will shut down. Its configuration and offsets remain.',
+      action: 'Stop connector',
+      submit: () => request('stop'),
+    });
+  const confirmDeletion = () =>
+    confirmAction({
+      title: 'Delete connector',
+      text: 'The connector will stop, and its configuration will be deleted. Its offsets remain.',
+      action: 'Delete connector',
+      typeToConfirm: target.name,
+      submit: async () => {
+        const message = await request('delete');
+        navigate(['connectors']);
+        return message;
+      },
+    });
   return [
     button('Delete', confirmDeletion, writes({ symbol: 'trash' })),
     button('Stop', confirmStop, writes({ symbol: 'stop', disabled: state === 'STOPPED' })),
     button('Restart', immediately('restart'), writes({ symbol: 'sync' })),
-    ['PAUSED', 'STOPPED'].includes(state) ? button('Resume', immediately('resume'), writes({ symbol: 'play' }))
+    ['PAUSED', 'STOPPED'].includes(state)
+      ? button('Resume', immediately('resume'), writes({ symbol: 'play' }))
       : button('Pause', immediately('pause'), writes({ symbol: 'pause' })),
   ];
 }

@@ -32,7 +32,11 @@ export class Draft {
 
   isHidden = (name) => this.original.get(name) === MASK;
 
-  error = (name) => this.errors.get(name)?.map(({ message }) => message).join(' ');
+  error = (name) =>
+    this.errors
+      .get(name)
+      ?.map(({ message }) => message)
+      .join(' ');
 
   /** An empty value removes the setting. */
   set(name, value) {
@@ -66,14 +70,16 @@ export class Draft {
 
   /** The body of `POST /api/connectors/validate`. `config` holds the changed settings. A removed one is null. */
   request() {
-    const changed = [...new Set([...this.original.keys(), ...this.values.keys()])]
-      .filter((name) => this.values.get(name) !== this.original.get(name));
+    const changed = [...new Set([...this.original.keys(), ...this.values.keys()])].filter(
+      (name) => this.values.get(name) !== this.original.get(name),
+    );
     return {
       cluster: this.cluster || null,
       name: this.name ?? this.values.get('name')?.trim(),
       action: this.isNew ? 'create' : 'configure',
-      config: Object.fromEntries(changed.filter((name) => !(this.isNew && name === 'name'))
-        .map((name) => [name, this.values.get(name) ?? null])),
+      config: Object.fromEntries(
+        changed.filter((name) => !(this.isNew && name === 'name')).map((name) => [name, this.values.get(name) ?? null]),
+      ),
     };
   }
 }
@@ -85,8 +91,10 @@ function parseSettings(text) {
   const parsed = JSON.parse(text, (_, value, context) => (typeof value === 'number' && context?.source) || value);
   if (!isObject(parsed)) throw new Error('The configuration must be a JSON object.');
   const settings = isObject(parsed.config) ? { name: parsed.name ?? null, ...parsed.config } : parsed;
-  return Object.entries(settings).filter(([, value]) => value !== null).map(([name, value]) => {
-    if (typeof value === 'object') throw new Error(`The value of ${name} must be a string, a number or a Boolean.`);
-    return [name, String(value)];
-  });
+  return Object.entries(settings)
+    .filter(([, value]) => value !== null)
+    .map(([name, value]) => {
+      if (typeof value === 'object') throw new Error(`The value of ${name} must be a string, a number or a Boolean.`);
+      return [name, String(value)];
+    });
 }

@@ -42,12 +42,14 @@ function openSettings(draft) {
 }
 
 function viewSwitch(draft) {
-  return segmented('View', { form: 'Form', json: 'JSON' }, draft.json === null ? 'form' : 'json',
-    (view) => draft.showJSON(view === 'json'));
+  return segmented('View', { form: 'Form', json: 'JSON' }, draft.json === null ? 'form' : 'json', (view) =>
+    draft.showJSON(view === 'json'),
+  );
 }
 
 function errorNotices(draft, names) {
-  return names.filter((name) => draft.error(name))
+  return names
+    .filter((name) => draft.error(name))
     .map((name) => notice('bad', h('code', name), ' ', draft.error(name)));
 }
 
@@ -55,7 +57,10 @@ function jsonView(draft) {
   return [
     h('div.editor-toolbar', viewSwitch(draft)),
     textArea('Configuration', 'json', {
-      rows: 16, value: draft.json, error: draft.syntaxError, oninput: (event) => draft.setJSON(event.target.value),
+      rows: 16,
+      value: draft.json,
+      error: draft.syntaxError,
+      oninput: (event) => draft.setJSON(event.target.value),
       hint: 'The settings as an object, or a request for Connect’s REST API with “name” and “config”.',
     }),
     errorNotices(draft, [...draft.errors.keys()]),
@@ -66,14 +71,24 @@ function formView(draft) {
   const plugin = draft.values.get('connector.class');
   const resource = plugin && poll('connector-plugin', { cluster: draft.cluster, class: plugin }, null);
   return [
-    h('div.editor-toolbar', viewSwitch(draft), plugin && [
-      searchBox('Find a setting', draft.filter, (filter) => { draft.filter = filter; }),
-      checkbox('All settings', draft.showsAll, (showsAll) => { draft.showsAll = showsAll; }),
-    ]),
+    h(
+      'div.editor-toolbar',
+      viewSwitch(draft),
+      plugin && [
+        searchBox('Find a setting', draft.filter, (filter) => {
+          draft.filter = filter;
+        }),
+        checkbox('All settings', draft.showsAll, (showsAll) => {
+          draft.showsAll = showsAll;
+        }),
+      ],
+    ),
     draft.isNew ? identityFields(draft) : errorNotices(draft, IDENTITY),
     // The settings that have a value can be edited even if the worker does not describe the plug-in.
-    plugin && (resource.error ? [notice('warning', resource.error.message), settingFields(draft, [])]
-      : whenLoaded(resource, ({ settings }) => settingFields(draft, settings))),
+    plugin &&
+      (resource.error
+        ? [notice('warning', resource.error.message), settingFields(draft, [])]
+        : whenLoaded(resource, ({ settings }) => settingFields(draft, settings))),
   ];
 }
 
@@ -85,8 +100,15 @@ function bound(draft, name) {
 
 /** Classes with the same short name are told apart by their package. */
 function pluginOptions(plugins) {
-  return [...Map.groupBy(plugins.map((plugin) => plugin.class), shortClassName)].flatMap(([short, names]) => (
-    names.map((name) => [name, names.length > 1 ? `${short} (${name.slice(0, -short.length - 1)})` : short])))
+  return [
+    ...Map.groupBy(
+      plugins.map((plugin) => plugin.class),
+      shortClassName,
+    ),
+  ]
+    .flatMap(([short, names]) =>
+      names.map((name) => [name, names.length > 1 ? `${short} (${name.slice(0, -short.length - 1)})` : short]),
+    )
     .sort(([, first], [, second]) => first.localeCompare(second));
 }
 
@@ -100,8 +122,11 @@ function identityFields(draft) {
     fieldRow(
       textField('Name', 'name', { required: true, ...bound(draft, 'name') }),
       selectField('Connector class', 'connector.class', [['', 'Select…'], ...plugins, ...alias], {
-        required: true, ...bound(draft, 'connector.class'), error: null,
-      })),
+        required: true,
+        ...bound(draft, 'connector.class'),
+        error: null,
+      }),
+    ),
     // A worker reports the failure to reach an external system as an error of the class.
     errorNotices(draft, ['connector.class']),
     error && notice('warning', error.message),
@@ -124,7 +149,8 @@ function settingFields(draft, definitions) {
     return draft.showsAll || draft.used.has(name) || isMain(setting);
   };
   return [
-    [...settings.values()].filter((setting) => !IDENTITY.includes(setting.name) && isShown(setting))
+    [...settings.values()]
+      .filter((setting) => !IDENTITY.includes(setting.name) && isShown(setting))
       .map((setting) => settingField(draft, setting)),
     h('p.field-hint', 'An empty field uses the default. To add a setting that the plug-in does not list, use JSON.'),
   ];
@@ -135,7 +161,8 @@ function settingField(draft, { name, type, isRequired, documentation, default: f
   const attributes = {
     ...bound(draft, name),
     hint: [draft.isHidden(name) && 'The stored value is kept unless you replace it.', documentation]
-      .filter(Boolean).join(' '),
+      .filter(Boolean)
+      .join(' '),
     placeholder: isRequired ? 'Required' : fallback || (type === 'LIST' ? 'Separated by commas' : null),
   };
   // An <input> would remove the line breaks.
@@ -151,15 +178,34 @@ function openConfirmation(draft, request, changes) {
     kind: 'wide at-top',
     obstacle: changes.length === 0 && 'No setting has changed.',
     back: () => openSettings(draft),
-    fields: () => changes.length > 0 && [
-      notice('good', 'The worker found no errors. ',
-        draft.isNew ? 'The connector will start at once.' : 'The connector will restart with these changes.'),
-      h('div.card.preview', { tabindex: 0 }, h('table', { 'aria-label': 'changed settings' },
-        h('thead', h('tr', h('th', 'Setting'), !draft.isNew && h('th', 'Before'), h('th', 'Value'))),
-        h('tbody', changes.map(({ name, before, after }) => h('tr',
-          h('td', h('code.value', name)), !draft.isNew && h('td', value(before)),
-          h('td', before === after ? 'A new secret' : value(after))))))),
-    ],
+    fields: () =>
+      changes.length > 0 && [
+        notice(
+          'good',
+          'The worker found no errors. ',
+          draft.isNew ? 'The connector will start at once.' : 'The connector will restart with these changes.',
+        ),
+        h(
+          'div.card.preview',
+          { tabindex: 0 },
+          h(
+            'table',
+            { 'aria-label': 'changed settings' },
+            h('thead', h('tr', h('th', 'Setting'), !draft.isNew && h('th', 'Before'), h('th', 'Value'))),
+            h(
+              'tbody',
+              changes.map(({ name, before, after }) =>
+                h(
+                  'tr',
+                  h('td', h('code.value', name)),
+                  !draft.isNew && h('td', value(before)),
+                  h('td', before === after ? 'A new secret' : value(after)),
+                ),
+              ),
+            ),
+          ),
+        ),
+      ],
     submit: async () => {
       const { action, ...body } = request;
       await post(`connectors/${action}`, { ...body, confirm: body.name });

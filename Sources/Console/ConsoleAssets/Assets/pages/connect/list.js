@@ -14,10 +14,20 @@ import { openConnectorEditor, shortClassName } from './editor.js';
 export default function connectorsPage() {
   return [
     pageHeader({ title: 'Connectors' }),
-    session.features.connect ? whenLoaded(poll('connectors', {}, 3), ({ clusters }) => clusters.map(clusterCard))
-      : card({}, emptyState('connector', 'No Connect cluster is configured',
-        ['Set ', h('code', 'console.connect.urls'), ' to the REST address of a Connect worker, or pass ',
-          h('code', '--connect-url'), ' to ', h('code', 'martlet console'), '.'])),
+    session.features.connect
+      ? whenLoaded(poll('connectors', {}, 3), ({ clusters }) => clusters.map(clusterCard))
+      : card(
+          {},
+          emptyState('connector', 'No Connect cluster is configured', [
+            'Set ',
+            h('code', 'console.connect.urls'),
+            ' to the REST address of a Connect worker, or pass ',
+            h('code', '--connect-url'),
+            ' to ',
+            h('code', 'martlet console'),
+            '.',
+          ]),
+        ),
   ];
 }
 
@@ -26,26 +36,54 @@ function tasksCell({ tasks }) {
 }
 
 function unavailable(error) {
-  return h('div', { role: 'alert' }, emptyState('connector', 'Connect is not available', error,
-    h('p.muted', 'Start a worker with ', h('code', 'martlet connect-standalone'), ' or ',
-      h('code', 'connect-distributed'), ', or correct ', h('code', 'console.connect.urls'), '.')));
+  return h(
+    'div',
+    { role: 'alert' },
+    emptyState(
+      'connector',
+      'Connect is not available',
+      error,
+      h(
+        'p.muted',
+        'Start a worker with ',
+        h('code', 'martlet connect-standalone'),
+        ' or ',
+        h('code', 'connect-distributed'),
+        ', or correct ',
+        h('code', 'console.connect.urls'),
+        '.',
+      ),
+    ),
+  );
 }
 
 function clusterCard({ url, error, connectors }, index) {
   const link = ({ name }) => h('a.name', { href: href(['connectors', name], { cluster: url }) }, name);
-  const actions = !error
-    && button('Create connector', () => openConnectorEditor(url), writes({ symbol: 'plus', kind: 'primary' }));
-  return card({ title: url, actions }, error ? unavailable(error) : table({
-    label: 'connectors', rows: connectors, prefix: index > 0 ? `${index}-` : '',
-    key: (row) => row.name, search: (row) => `${row.name} ${row.class}`,
-    empty: emptyState('connector', 'No connectors', 'A connector copies records between Kafka and another system.'),
-    columns: [
-      { label: 'Name', value: (row) => row.name, cell: link },
-      { label: 'State', value: (row) => row.state, cell: connectorBadge },
-      { label: 'Type', value: (row) => row.type, cell: (row) => tag(words(row.type)) },
-      { label: 'Class', value: (row) => shortClassName(row.class) },
-      { label: 'Tasks', cell: tasksCell },
-      { label: 'Worker', value: (row) => row.worker ?? UNKNOWN },
-    ],
-  }));
+  const actions =
+    !error && button('Create connector', () => openConnectorEditor(url), writes({ symbol: 'plus', kind: 'primary' }));
+  return card(
+    { title: url, actions },
+    error
+      ? unavailable(error)
+      : table({
+          label: 'connectors',
+          rows: connectors,
+          prefix: index > 0 ? `${index}-` : '',
+          key: (row) => row.name,
+          search: (row) => `${row.name} ${row.class}`,
+          empty: emptyState(
+            'connector',
+            'No connectors',
+            'A connector copies records between Kafka and another system.',
+          ),
+          columns: [
+            { label: 'Name', value: (row) => row.name, cell: link },
+            { label: 'State', value: (row) => row.state, cell: connectorBadge },
+            { label: 'Type', value: (row) => row.type, cell: (row) => tag(words(row.type)) },
+            { label: 'Class', value: (row) => shortClassName(row.class) },
+            { label: 'Tasks', cell: tasksCell },
+            { label: 'Worker', value: (row) => row.worker ?? UNKNOWN },
+          ],
+        }),
+  );
 }

@@ -28,13 +28,15 @@ export default function groupPage(id) {
         button('Reset offsets', () => openOffsetReset(group), { symbol: 'sync' }),
       ],
     }),
-    whenLoaded(resource, () => tabs([
-      { id: 'lag', label: 'Lag', view: () => lagTab(group) },
-      group.streams && { id: 'topology', label: 'Topology', view: () => topologyTab(group) },
-      { id: 'members', label: 'Members', count: group.members.length, view: () => card({}, memberTable(group)) },
-      { id: 'rebalances', label: 'Rebalances', view: () => card({}, rebalanceTable(group)) },
-      { id: 'diagnosis', label: 'Diagnosis', view: () => diagnosis('group', id) },
-    ])),
+    whenLoaded(resource, () =>
+      tabs([
+        { id: 'lag', label: 'Lag', view: () => lagTab(group) },
+        group.streams && { id: 'topology', label: 'Topology', view: () => topologyTab(group) },
+        { id: 'members', label: 'Members', count: group.members.length, view: () => card({}, memberTable(group)) },
+        { id: 'rebalances', label: 'Rebalances', view: () => card({}, rebalanceTable(group)) },
+        { id: 'diagnosis', label: 'Diagnosis', view: () => diagnosis('group', id) },
+      ]),
+    ),
   ];
 }
 
@@ -42,8 +44,8 @@ const identifier = (text) => (text ? h('code.name', { title: text }, text) : h('
 const shortIdentifier = (text) => h('span.short', identifier(text));
 
 function lagTab(group) {
-  const chart = (label, name, format) => card({ title: label },
-    timeChart({ label, times: group.history.times, values: group.history[name], format }));
+  const chart = (label, name, format) =>
+    card({ title: label }, timeChart({ label, times: group.history.times, values: group.history[name], format }));
   return [
     figures([
       { label: 'Lag', value: count(group.lag), note: 'records' },
@@ -60,12 +62,21 @@ function lagTab(group) {
 /** The members of a share group share its partitions, and acknowledge records instead of committing offsets. */
 function offsetTable({ type, offsets }) {
   const isShared = type === 'Share';
-  const nextRecordLink = ({ topic, partition, committed }) => (committed === null ? UNKNOWN : h('a', {
-    href: href(['topics', topic], { tab: 'records', partition, from: 'offset', offset: committed }),
-    title: 'Show the records that the group reads next',
-  }, count(committed)));
+  const nextRecordLink = ({ topic, partition, committed }) =>
+    committed === null
+      ? UNKNOWN
+      : h(
+          'a',
+          {
+            href: href(['topics', topic], { tab: 'records', partition, from: 'offset', offset: committed }),
+            title: 'Show the records that the group reads next',
+          },
+          count(committed),
+        );
   return table({
-    label: 'offsets', rows: offsets, key: (row) => `${row.topic} ${row.partition}`,
+    label: 'offsets',
+    rows: offsets,
+    key: (row) => `${row.topic} ${row.partition}`,
     search: (row) => `${row.topic} ${row.member ?? ''}`,
     empty: emptyState('group', 'No offsets', 'The group has not committed an offset.'),
     columns: [
@@ -81,16 +92,21 @@ function offsetTable({ type, offsets }) {
 
 function memberTable({ type, members, offsets }) {
   const offsetsByMember = Map.groupBy(offsets, (row) => row.member);
-  const assignment = (member) => member.partitions.map(({ topic, partitions }) => (
-    h('span.value', topicLink(topic), ' ', h('span.muted', partitions.join(', ')))));
+  const assignment = (member) =>
+    member.partitions.map(({ topic, partitions }) =>
+      h('span.value', topicLink(topic), ' ', h('span.muted', partitions.join(', '))),
+    );
   return table({
-    label: 'members', rows: members, key: (member) => member.id,
+    label: 'members',
+    rows: members,
+    key: (member) => member.id,
     search: (member) => `${member.id} ${member.clientId} ${member.host}`,
     empty: emptyState('user', 'No members', 'No consumer of this group is running.'),
     columns: [
       { label: 'Client', value: (member) => member.clientId, cell: (member) => h('span.name', member.clientId) },
       {
-        label: 'Member', value: (member) => member.id,
+        label: 'Member',
+        value: (member) => member.id,
         cell: ({ id, instanceId }) => [identifier(id), instanceId && [' ', tag(`Static: ${instanceId}`)]],
       },
       { label: 'Host', value: (member) => member.host },
@@ -102,7 +118,9 @@ function memberTable({ type, members, offsets }) {
 
 function rebalanceTable({ rebalances }) {
   return table({
-    label: 'rebalances', rows: rebalances, key: (row) => `${row.time} ${row.generation}`,
+    label: 'rebalances',
+    rows: rebalances,
+    key: (row) => `${row.time} ${row.generation}`,
     empty: emptyState('sync', 'No rebalances', 'The coordinator has no record of a rebalance of this group.'),
     columns: [
       { label: 'Time', value: (row) => row.time, cell: (row) => h('span.nowrap', dateTime(row.time)) },
@@ -124,8 +142,9 @@ function rebalanceTable({ rebalances }) {
 function confirmDeleteGroup({ id, type }) {
   confirmAction({
     title: 'Delete group',
-    text: 'The group and its offsets will be deleted. Consumers that join it later start according to '
-      + `${type === 'Share' ? 'share.' : ''}auto.offset.reset.`,
+    text:
+      'The group and its offsets will be deleted. Consumers that join it later start according to ' +
+      `${type === 'Share' ? 'share.' : ''}auto.offset.reset.`,
     action: 'Delete group',
     typeToConfirm: id,
     submit: async ({ confirm }) => {

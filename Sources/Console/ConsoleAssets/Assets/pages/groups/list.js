@@ -14,10 +14,17 @@ export default function groupsPage() {
 }
 
 function content({ groups, sampledAt }) {
-  const filter = (name, label) => select(
-    [['', label], ...[...new Set([...groups.map((group) => group[name]), param(name)])].filter(Boolean).sort()
-      .map((value) => [value, words(value)])],
-    { 'aria-label': words(name), value: param(name), onchange: (event) => setParams({ [name]: event.target.value }) });
+  const filter = (name, label) =>
+    select(
+      [
+        ['', label],
+        ...[...new Set([...groups.map((group) => group[name]), param(name)])]
+          .filter(Boolean)
+          .sort()
+          .map((value) => [value, words(value)]),
+      ],
+      { 'aria-label': words(name), value: param(name), onchange: (event) => setParams({ [name]: event.target.value }) },
+    );
   const rows = groups.filter((group) => ['state', 'type'].every((name) => !param(name) || group[name] === param(name)));
   const rebalancing = groups.filter(({ state }) => /rebalance|assigning|reconciling/i.test(state)).length;
   return [
@@ -27,10 +34,13 @@ function content({ groups, sampledAt }) {
       { label: 'Total lag', value: sampledAt && count(sum(groups, (group) => group.lag)), note: 'records' },
       { label: 'Longest lag', value: sampledAt && seconds(highest(groups, 'lagSeconds')) },
     ]),
-    card({}, groupTable(rows, {
-      controls: groups.length > 0 && [filter('state', 'All states'), filter('type', 'All types')],
-      empty: emptyState('group', 'No groups', 'A group appears here when a consumer joins it or commits an offset.'),
-    })),
+    card(
+      {},
+      groupTable(rows, {
+        controls: groups.length > 0 && [filter('state', 'All states'), filter('type', 'All types')],
+        empty: emptyState('group', 'No groups', 'A group appears here when a consumer joins it or commits an offset.'),
+      }),
+    ),
   ];
 }
 
@@ -48,7 +58,10 @@ export function lagColumns(rows) {
 /** `linkQuery` selects the tab that a group's link opens. The other options are those of `table`. */
 export function groupTable(rows, { linkQuery, ...options }) {
   return table({
-    label: 'groups', rows, key: (group) => group.id, search: (group) => [group.id, ...group.topics].join(' '),
+    label: 'groups',
+    rows,
+    key: (group) => group.id,
+    search: (group) => [group.id, ...group.topics].join(' '),
     columns: [
       { label: 'Group', value: (group) => group.id, cell: (group) => groupLink(group.id, linkQuery) },
       { label: 'State', value: (group) => group.state, cell: (group) => stateBadge(group.state) },

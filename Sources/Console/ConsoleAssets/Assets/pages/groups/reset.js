@@ -9,8 +9,11 @@ import { figures } from '../../ui/layout.js';
 
 const PREVIEW_ROWS_MAX = 200;
 const TARGETS = [
-  ['earliest', 'The earliest offset'], ['latest', 'The latest offset'], ['time', 'A point in time'],
-  ['offset', 'A specific offset'], ['shift', 'The current offset, shifted'],
+  ['earliest', 'The earliest offset'],
+  ['latest', 'The latest offset'],
+  ['time', 'A point in time'],
+  ['offset', 'A specific offset'],
+  ['shift', 'The current offset, shifted'],
 ];
 
 const VALUE_FIELDS = {
@@ -28,13 +31,15 @@ export function openOffsetReset({ id, offsets }) {
       fieldRow(selectField('Move to', 'to', TARGETS), VALUE_FIELDS[to]?.()),
       fieldRow(
         selectField('Topic', 'topic', [['', 'All topics'], ...topics]),
-        topic && textField('Partitions', 'partitions', { placeholder: 'All', hint: 'For example: 0, 3' })),
+        topic && textField('Partitions', 'partitions', { placeholder: 'All', hint: 'For example: 0, 3' }),
+      ),
       h('p.muted', 'The preview changes nothing.'),
     ],
     submit: async ({ to, topic, partitions, time, offset, shift }) => {
       const request = {
-        id, to,
-        value: time ? new Date(time).getTime() : offset ?? shift,
+        id,
+        to,
+        value: time ? new Date(time).getTime() : (offset ?? shift),
         ...(topic && { topic }),
         ...(partitions && { partitions: parseIntegers(partitions) }),
       };
@@ -77,10 +82,37 @@ function openPreview(id, preview) {
 }
 
 function previewTable(rows) {
-  const numbers = { Partition: 'partition', Current: 'current', New: 'target', 'Lag now': 'lagBefore',
-    'Lag afterwards': 'lagAfter' };
-  return h('div.card.preview', { tabindex: 0 }, h('table', { 'aria-label': 'new offsets' },
-    h('thead', h('tr', h('th', 'Topic'), Object.keys(numbers).map((label) => h('th.numeric', label)))),
-    h('tbody', rows.map((row) => h('tr',
-      h('td', h('span.name', row.topic)), Object.values(numbers).map((name) => h('td.numeric', count(row[name]))))))));
+  const numbers = {
+    Partition: 'partition',
+    Current: 'current',
+    New: 'target',
+    'Lag now': 'lagBefore',
+    'Lag afterwards': 'lagAfter',
+  };
+  return h(
+    'div.card.preview',
+    { tabindex: 0 },
+    h(
+      'table',
+      { 'aria-label': 'new offsets' },
+      h(
+        'thead',
+        h(
+          'tr',
+          h('th', 'Topic'),
+          Object.keys(numbers).map((label) => h('th.numeric', label)),
+        ),
+      ),
+      h(
+        'tbody',
+        rows.map((row) =>
+          h(
+            'tr',
+            h('td', h('span.name', row.topic)),
+            Object.values(numbers).map((name) => h('td.numeric', count(row[name]))),
+          ),
+        ),
+      ),
+    ),
+  );
 }

@@ -11,11 +11,16 @@ const NODE = { width: 250, height: 52, pitchX: 274, pitchY: 92 };
 const LABEL_LENGTH_MAX = 31;
 
 export function topologyTab({ id, streams }) {
-  const description = `Epoch ${streams.topologyEpoch}. The broker knows the source and internal topics, but not the `
-    + 'operators or the output topics.';
+  const description =
+    `Epoch ${streams.topologyEpoch}. The broker knows the source and internal topics, but not the ` +
+    'operators or the output topics.';
   return [
-    card({ title: 'Topology', description }, streams.subtopologies.length > 0 ? drawing(buildGraph(id, streams))
-      : emptyState('streams', 'No topology', 'No member has sent its topology yet.')),
+    card(
+      { title: 'Topology', description },
+      streams.subtopologies.length > 0
+        ? drawing(buildGraph(id, streams))
+        : emptyState('streams', 'No topology', 'No member has sent its topology yet.'),
+    ),
     card({ title: 'Tasks' }, taskTable(streams.members)),
   ];
 }
@@ -31,7 +36,10 @@ function buildGraph(application, { subtopologies, members }) {
   };
   const activeTasks = members.flatMap((member) => member.active);
   for (const { id, sources, repartitionSources, repartitionSinks, changelogs } of subtopologies) {
-    const tasks = sum(activeTasks.filter((row) => row.subtopology === id), (row) => row.partitions.length);
+    const tasks = sum(
+      activeTasks.filter((row) => row.subtopology === id),
+      (row) => row.partitions.length,
+    );
     const node = { label: `Subtopology ${id}`, note: plural(tasks, 'active task'), rank: 0 };
     // A topic's name cannot contain a space.
     nodes.set(node.label, node);
@@ -39,7 +47,8 @@ function buildGraph(application, { subtopologies, members }) {
       ...sources.map((name) => [topic(name, 'Source'), node]),
       ...repartitionSources.map((name) => [topic(name, 'Repartition'), node]),
       ...repartitionSinks.map((name) => [node, topic(name, 'Repartition')]),
-      ...changelogs.map((name) => [node, topic(name, 'Changelog')]));
+      ...changelogs.map((name) => [node, topic(name, 'Changelog')]),
+    );
   }
   return { nodes: [...nodes.values()], edges };
 }
@@ -57,27 +66,39 @@ function place(nodes, edges) {
   }
   const rows = [...Map.groupBy(nodes, (node) => node.rank)].sort(([first], [second]) => first - second);
   const width = NODE.pitchX * Math.max(...rows.map(([, row]) => row.length));
-  rows.forEach(([, row], rowIndex) => row.forEach((node, index) => {
-    node.x = width / 2 + (index - (row.length - 1) / 2) * NODE.pitchX;
-    node.y = 2 + rowIndex * NODE.pitchY;
-  }));
+  for (const [rowIndex, [, row]] of rows.entries()) {
+    for (const [index, node] of row.entries()) {
+      node.x = width / 2 + (index - (row.length - 1) / 2) * NODE.pitchX;
+      node.y = 2 + rowIndex * NODE.pitchY;
+    }
+  }
   return { width, height: (rows.length - 1) * NODE.pitchY + NODE.height + 4 };
 }
 
 function drawing({ nodes, edges }) {
-  return h('div.topology', h('svg', { ...place(nodes, edges), role: 'group', 'aria-label': 'Topology graph' },
-    edges.map(([from, to]) => {
-      const [top, bottom] = [from.y + NODE.height, to.y - 2];
-      const middle = (top + bottom) / 2;
-      const curve = `M${from.x} ${top}C${from.x} ${middle} ${to.x} ${middle - 8} ${to.x} ${bottom}`;
-      return h('path', { d: `${curve}m-4-5 4 5 4-5`, role: 'img', 'aria-label': `${from.label} to ${to.label}` });
-    }),
-    nodes.map(({ topic, label, note, x, y }) => (
-      h(topic ? 'a' : 'g.subtopology', { href: topic && href(['topics', topic]) },
-        h('title', topic ?? label),
-        h('rect', { x: x - NODE.width / 2, y, width: NODE.width, height: NODE.height, rx: topic ? 8 : 26 }),
-        h('text', { x, y: y + 22 }, label.length > LABEL_LENGTH_MAX ? `…${label.slice(-LABEL_LENGTH_MAX)}` : label),
-        h('text.note', { x, y: y + 39 }, note))))));
+  return h(
+    'div.topology',
+    h(
+      'svg',
+      { ...place(nodes, edges), role: 'group', 'aria-label': 'Topology graph' },
+      edges.map(([from, to]) => {
+        const [top, bottom] = [from.y + NODE.height, to.y - 2];
+        const middle = (top + bottom) / 2;
+        const curve = `M${from.x} ${top}C${from.x} ${middle} ${to.x} ${middle - 8} ${to.x} ${bottom}`;
+        return h('path', { d: `${curve}m-4-5 4 5 4-5`, role: 'img', 'aria-label': `${from.label} to ${to.label}` });
+      }),
+      nodes.map(({ topic, label, note, x, y }) =>
+        h(
+          topic ? 'a' : 'g.subtopology',
+          { href: topic && href(['topics', topic]) },
+          h('title', topic ?? label),
+          h('rect', { x: x - NODE.width / 2, y, width: NODE.width, height: NODE.height, rx: topic ? 8 : 26 }),
+          h('text', { x, y: y + 22 }, label.length > LABEL_LENGTH_MAX ? `…${label.slice(-LABEL_LENGTH_MAX)}` : label),
+          h('text.note', { x, y: y + 39 }, note),
+        ),
+      ),
+    ),
+  );
 }
 
 function taskTable(members) {
@@ -89,12 +110,16 @@ function taskTable(members) {
     },
   });
   return table({
-    label: 'tasks', rows: members, key: (member) => member.id,
+    label: 'tasks',
+    rows: members,
+    key: (member) => member.id,
     empty: emptyState('user', 'No members', 'No instance of this application is running.'),
     columns: [
       { label: 'Member', value: (member) => member.id, cell: (member) => h('code.name', member.id) },
       { label: 'Process', value: (member) => member.processId, cell: (member) => h('code.name', member.processId) },
-      taskColumn('Active', 'active'), taskColumn('Standby', 'standby'), taskColumn('Warm-up', 'warmup'),
+      taskColumn('Active', 'active'),
+      taskColumn('Standby', 'standby'),
+      taskColumn('Warm-up', 'warmup'),
     ],
   });
 }

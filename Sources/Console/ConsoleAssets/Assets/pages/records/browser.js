@@ -13,12 +13,35 @@ import { openExport } from './export.js';
 import { isSearch, RecordReader } from './reader.js';
 import { recordTable } from './table.js';
 
-const STARTS = [['newest', 'Newest'], ['earliest', 'Earliest'], ['offset', 'Offset'], ['time', 'Time']];
-const ISOLATION_LEVELS = [['', 'All records'], ['read_committed', 'Committed only']];
+const STARTS = [
+  ['newest', 'Newest'],
+  ['earliest', 'Earliest'],
+  ['offset', 'Offset'],
+  ['time', 'Time'],
+];
+const ISOLATION_LEVELS = [
+  ['', 'All records'],
+  ['read_committed', 'Committed only'],
+];
 const LIMITS = [50, 200, 500];
-const DECODERS = [['', 'Automatic'], ['raw', 'Text or bytes'], ['integer', 'Integer'], ['float', 'Float'], ['uuid', 'UUID']];
+const DECODERS = [
+  ['', 'Automatic'],
+  ['raw', 'Text or bytes'],
+  ['integer', 'Integer'],
+  ['float', 'Float'],
+  ['uuid', 'UUID'],
+];
 const PARAMETERS = [
-  'partition', 'offset', 'time', 'key', 'header', 'value', 'filter', 'isolation', 'keyDecoder', 'valueDecoder',
+  'partition',
+  'offset',
+  'time',
+  'key',
+  'header',
+  'value',
+  'filter',
+  'isolation',
+  'keyDecoder',
+  'valueDecoder',
 ];
 
 let generation = 0;
@@ -41,12 +64,14 @@ export function recordBrowser(topic) {
     else created.readMore();
     return created;
   });
-  return card({},
+  return card(
+    {},
     queryForm(topic, query),
     statusBar(reader),
     reader.error && notice('bad', reader.error.message),
     reader.warnings.map((warning) => notice('warning', warning)),
-    results(reader));
+    results(reader),
+  );
 }
 
 function queryForm(topic, query) {
@@ -57,7 +82,9 @@ function queryForm(topic, query) {
     const { from, offset, time, ...others } = Object.fromEntries(new FormData(event.target));
     reloadRecords();
     setParams({
-      ...others, offset, time: time && new Date(time).getTime(),
+      ...others,
+      offset,
+      time: time && new Date(time).getTime(),
       from: from === 'newest' ? null : from,
       follow: from === 'newest' && param('follow'),
       limit: Number(others.limit) === LIMITS[0] ? null : others.limit,
@@ -69,24 +96,34 @@ function queryForm(topic, query) {
     if (draft.from === 'newest' || draft.from === 'earliest') onchange(event);
   };
   const partitions = [['', 'All'], ...topic.partitions.map(({ partition }) => partition)];
-  const term = (label, name, placeholder) => (
-    textField(label, name, { type: 'search', value: query[name], placeholder }));
-  return h('form.record-query', { onsubmit },
+  const term = (label, name, placeholder) =>
+    textField(label, name, { type: 'search', value: query[name], placeholder });
+  return h(
+    'form.record-query',
+    { onsubmit },
     selectField('Start at', 'from', STARTS, { value: draft.from, onchange: selectStart }),
     draft.from === 'offset' && numberField('Offset', 'offset', { value: query.offset, required: true }),
-    draft.from === 'time' && textField('Local time', 'time', {
-      type: 'datetime-local', step: 1, required: true,
-      value: query.time && dateTime(Number(query.time)).replace(' ', 'T'),
-    }),
+    draft.from === 'time' &&
+      textField('Local time', 'time', {
+        type: 'datetime-local',
+        step: 1,
+        required: true,
+        value: query.time && dateTime(Number(query.time)).replace(' ', 'T'),
+      }),
     selectField('Partition', 'partition', partitions, { value: query.partition, onchange }),
     selectField('Transactions', 'isolation', ISOLATION_LEVELS, { value: query.isolation, onchange }),
     selectField('Show', 'limit', LIMITS, { value: String(query.limit), onchange }),
     selectField('Key decoder', 'keyDecoder', DECODERS, { value: query.keyDecoder, onchange }),
     selectField('Value decoder', 'valueDecoder', DECODERS, { value: query.valueDecoder, onchange }),
-    h('div.record-search',
-      term('Key', 'key', 'contains…'), term('Header', 'header', 'name=value'), term('Value', 'value', 'contains…'),
+    h(
+      'div.record-search',
+      term('Key', 'key', 'contains…'),
+      term('Header', 'header', 'name=value'),
+      term('Value', 'value', 'contains…'),
       term('Fields', 'filter', 'value.total > 100 and key = ann'),
-      h('button.button', icon('search'), 'Search')));
+      h('button.button', icon('search'), 'Search'),
+    ),
+  );
 }
 
 function statusBar(reader) {
@@ -103,15 +140,21 @@ function statusBar(reader) {
     !isFollowing && remaining > 0 && query.from !== 'newest' && `${count(remaining)} more in the topic`,
     isFollowing && reader.hasSkipped && 'skipping records to keep up with the topic',
   ];
-  return h('div.toolbar.record-status',
+  return h(
+    'div.toolbar.record-status',
     isFollowing && h('span.live', 'Live'),
     h('span.muted', { role: isFollowing ? null : 'status' }, facts.filter(Boolean).join(' · ')),
-    activity === 'reading' && isSearch(query) && [
-      bar(scanned, scanned + remaining), button('Cancel search', () => reader.stop(), { symbol: 'stop' }),
-    ],
-    h('div.actions.end',
+    activity === 'reading' &&
+      isSearch(query) && [
+        bar(scanned, scanned + remaining),
+        button('Cancel search', () => reader.stop(), { symbol: 'stop' }),
+      ],
+    h(
+      'div.actions.end',
       button(isFollowing ? 'Pause' : 'Follow', toggleFollowing, { symbol: isFollowing ? 'pause' : 'play' }),
-      button('Export', () => openExport(query), { symbol: 'download' })));
+      button('Export', () => openExport(query), { symbol: 'download' }),
+    ),
+  );
 }
 
 function results(reader) {
@@ -120,11 +163,21 @@ function results(reader) {
   const canContinue = activity !== 'following' && !reader.isAtEnd && (!isNewestFirst || Boolean(reader.error));
   return [
     records.length > 0 ? recordTable(query.topic, isNewestFirst ? records.toReversed() : records) : placeholder(reader),
-    activity === 'idle' && query.from === 'newest' && isSearch(query) && h('div.record-more',
-      h('span.muted', 'Only recent records were searched. '),
-      button('Search the whole topic', () => setParams({ from: 'earliest' }), { symbol: 'search' })),
-    canContinue && h('div.record-more', button(isSearch(query) ? 'Continue searching' : 'Load more',
-      () => activity === 'idle' && reader.readMore(), { 'aria-disabled': activity !== 'idle' })),
+    activity === 'idle' &&
+      query.from === 'newest' &&
+      isSearch(query) &&
+      h(
+        'div.record-more',
+        h('span.muted', 'Only recent records were searched. '),
+        button('Search the whole topic', () => setParams({ from: 'earliest' }), { symbol: 'search' }),
+      ),
+    canContinue &&
+      h(
+        'div.record-more',
+        button(isSearch(query) ? 'Continue searching' : 'Load more', () => activity === 'idle' && reader.readMore(), {
+          'aria-disabled': activity !== 'idle',
+        }),
+      ),
   ];
 }
 

@@ -15,20 +15,31 @@ export function openExport(query) {
     title: 'Export records',
     action: 'Export',
     fields: () => [
-      h('p', `The file contains the ${isNewest ? 'newest records' : 'records from the selected start'} that match the `
-        + 'search.'),
+      h(
+        'p',
+        `The file contains the ${isNewest ? 'newest records' : 'records from the selected start'} that match the ` +
+          'search.',
+      ),
       fieldRow(
-        selectField('Format', 'format', [['jsonl', 'JSON Lines'], ['csv', 'CSV']]),
+        selectField('Format', 'format', [
+          ['jsonl', 'JSON Lines'],
+          ['csv', 'CSV'],
+        ]),
         numberField('Records at most', 'limit', {
-          value: isNewest ? query.limit : 10_000, min: 1, max: 100_000, required: true,
-        })),
+          value: isNewest ? query.limit : 10_000,
+          min: 1,
+          max: 100_000,
+          required: true,
+        }),
+      ),
     ],
     submit: async ({ format, limit }) => {
       const { body, headers } = await getFile('records/export', { ...query, format, limit });
       const url = URL.createObjectURL(body);
       Object.assign(document.createElement('a'), { href: url, download: `${query.topic}.${format}` }).click();
       setTimeout(() => URL.revokeObjectURL(url), FILE_LIFETIME_MS);
-      return headers.get('X-Export-Complete') === 'true' ? 'The records were exported.'
+      return headers.get('X-Export-Complete') === 'true'
+        ? 'The records were exported.'
         : 'The export is incomplete. It reached a limit, or a partition was unavailable.';
     },
   });

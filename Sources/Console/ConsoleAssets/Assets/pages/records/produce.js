@@ -3,12 +3,22 @@
 import { post, session } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { openForm } from '../../ui/dialog.js';
-import { fieldRow, numberField, optionalNumber, parsePairs, selectField, textArea, textField } from '../../ui/fields.js';
+import {
+  fieldRow,
+  numberField,
+  optionalNumber,
+  parsePairs,
+  selectField,
+  textArea,
+  textField,
+} from '../../ui/fields.js';
 import { reloadRecords } from './browser.js';
 
 export function openProduce({ name, partitions }) {
   const encodings = [
-    ['text', 'Text or JSON'], ['hex', 'Hex'], ['base64', 'Base64'],
+    ['text', 'Text or JSON'],
+    ['hex', 'Hex'],
+    ['base64', 'Base64'],
     ...(session.features.schemas ? [['schema', 'JSON, encoded with the schema']] : []),
   ];
   openForm({
@@ -22,7 +32,8 @@ export function openProduce({ name, partitions }) {
       fieldRow(
         selectField('Key format', 'keyEncoding', encodings),
         selectField('Value format', 'valueEncoding', [...encodings, ['null', 'Null (tombstone)']]),
-        selectField('Partition', 'partition', [['', 'Automatic'], ...partitions.map((row) => row.partition)])),
+        selectField('Partition', 'partition', [['', 'Automatic'], ...partitions.map((row) => row.partition)]),
+      ),
     ],
     submit: async ({ key, value, headers, keyEncoding, valueEncoding, partition }) => {
       const written = await post('records/produce', {
@@ -43,14 +54,22 @@ export function openResend(topic, { partition, offset }) {
     title: 'Send the record again',
     action: 'Send',
     fields: ({ toTopic = topic }) => [
-      h('p', `The copy has the key, value and headers of offset ${offset} in partition ${partition}, and a new timestamp.`),
+      h(
+        'p',
+        `The copy has the key, value and headers of offset ${offset} in partition ${partition}, and a new timestamp.`,
+      ),
       fieldRow(
         textField('Topic', 'toTopic', { value: topic, required: true }),
-        numberField('Partition', 'toPartition', { placeholder: toTopic === topic ? partition : 'Automatic' })),
+        numberField('Partition', 'toPartition', { placeholder: toTopic === topic ? partition : 'Automatic' }),
+      ),
     ],
     submit: async ({ toTopic, toPartition }) => {
       const written = await post('records/resend', {
-        topic, partition, offset, toTopic, toPartition: optionalNumber(toPartition),
+        topic,
+        partition,
+        offset,
+        toTopic,
+        toPartition: optionalNumber(toPartition),
       });
       reloadRecords();
       return `The record was written to partition ${written.partition} of ${toTopic} at offset ${written.offset}.`;

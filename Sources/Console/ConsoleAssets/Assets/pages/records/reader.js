@@ -13,7 +13,10 @@ const RETRY_INTERVAL_MS = 2000;
 
 export const isSearch = (query) => Boolean(query.key || query.header || query.value || query.filter);
 
-const sleep = (milliseconds) => new Promise((resolve) => { setTimeout(resolve, milliseconds); });
+const sleep = (milliseconds) =>
+  new Promise((resolve) => {
+    setTimeout(resolve, milliseconds);
+  });
 
 /** `query` holds the parameters of `GET /api/records`. `records` is in the order in which they were read. */
 export class RecordReader {

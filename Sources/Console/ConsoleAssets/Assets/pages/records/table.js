@@ -17,13 +17,32 @@ const CONTROL_CHARACTER = /[^\P{Cc}\t\n\r]/u;
 const HEADINGS = ['Time', 'Partition', 'Offset', 'Key', 'Value'];
 
 export function recordTable(topic, records) {
-  return h('div.table-scroll', h('table.records', { 'aria-label': 'records' },
-    h('thead', h('tr', HEADINGS.map((label) => h('th', { scope: 'col' }, label)))),
-    h('tbody', records.map((record) => [
-      summaryRow(record),
-      record.isOpen && h('tr.record-details', { key: position(record) },
-        h('td', { colspan: HEADINGS.length }, details(topic, record))),
-    ]))));
+  return h(
+    'div.table-scroll',
+    h(
+      'table.records',
+      { 'aria-label': 'records' },
+      h(
+        'thead',
+        h(
+          'tr',
+          HEADINGS.map((label) => h('th', { scope: 'col' }, label)),
+        ),
+      ),
+      h(
+        'tbody',
+        records.map((record) => [
+          summaryRow(record),
+          record.isOpen &&
+            h(
+              'tr.record-details',
+              { key: position(record) },
+              h('td', { colspan: HEADINGS.length }, details(topic, record)),
+            ),
+        ]),
+      ),
+    ),
+  );
 }
 
 function summaryRow(record) {
@@ -31,13 +50,23 @@ function summaryRow(record) {
   const onclick = (event) => {
     if (event.target.closest('button') || getSelection().isCollapsed) record.isOpen = !record.isOpen;
   };
-  return h('tr.record', { key: position(record), onclick },
-    h('td', h('button', { type: 'button', 'aria-expanded': Boolean(record.isOpen) },
-      icon(record.isOpen ? 'down' : 'right'), timestamp(record.timestamp))),
+  return h(
+    'tr.record',
+    { key: position(record), onclick },
+    h(
+      'td',
+      h(
+        'button',
+        { type: 'button', 'aria-expanded': Boolean(record.isOpen) },
+        icon(record.isOpen ? 'down' : 'right'),
+        timestamp(record.timestamp),
+      ),
+    ),
     h('td', record.partition),
     h('td', record.offset),
     h('td.mono', preview(record.key)),
-    h('td.mono', preview(record.value)));
+    h('td.mono', preview(record.value)),
+  );
 }
 
 function rawBytes({ text, base64 }) {
@@ -52,7 +81,12 @@ function preview(data) {
   if (!data) return h('span.muted', 'null');
   if (data.size === 0) return h('span.muted', 'empty');
   if (data.json) {
-    return highlightJSON(data.json.slice(0, 4 * PREVIEW_LENGTH).replace(/\n\s*/g, ' ').slice(0, PREVIEW_LENGTH));
+    return highlightJSON(
+      data.json
+        .slice(0, 4 * PREVIEW_LENGTH)
+        .replace(/\n\s*/g, ' ')
+        .slice(0, PREVIEW_LENGTH),
+    );
   }
   if (isPrintable(data)) return data.text.slice(0, PREVIEW_LENGTH);
   return [tag('Binary'), ' ', hex(rawBytes({ text: data.text?.slice(0, 48), base64: data.base64?.slice(0, 64) }))];
@@ -61,17 +95,29 @@ function preview(data) {
 function details(topic, record) {
   const { partition, offset, headers } = record;
   const link = href(['topics', topic], { tab: 'records', partition, from: 'offset', offset });
-  return h('div.record-parts',
+  return h(
+    'div.record-parts',
     dataView('Value', record.value),
-    h('div.stack',
+    h(
+      'div.stack',
       dataView('Key', record.key),
-      h('section',
+      h(
+        'section',
         h('header', h('h3', 'Headers'), h('span.muted', count(headers.length))),
-        properties(headers.map(({ name, value }) => (
-          [h('span.name', name), h('span.mono', value && isPrintable(value) ? value.text : preview(value))])))),
-      h('div.record-actions',
+        properties(
+          headers.map(({ name, value }) => [
+            h('span.name', name),
+            h('span.mono', value && isPrintable(value) ? value.text : preview(value)),
+          ]),
+        ),
+      ),
+      h(
+        'div.record-actions',
         button('Send again', () => openResend(topic, record), writes({ symbol: 'play' })),
-        h('a.record-link', { href: link }, icon('link'), 'Link to this record'))));
+        h('a.record-link', { href: link }, icon('link'), 'Link to this record'),
+      ),
+    ),
+  );
 }
 
 const schemaTag = ({ type, name, id }) => tag([schemaType(type), name, id && `ID ${id}`].filter(Boolean).join(' · '));
@@ -82,15 +128,23 @@ function dataView(label, data) {
   const formats = { ...(data.json && { json: 'JSON' }), ...(isText && { text: 'Text' }), hex: 'Hex' };
   data.format ??= data.json || isPrintable(data) ? Object.keys(formats)[0] : 'hex';
   const text = data.format === 'hex' ? hexDump(rawBytes(data)) : data[data.format];
-  return h('section',
-    h('header',
+  return h(
+    'section',
+    h(
+      'header',
       h('h3', label),
       h('span.muted', bytes(data.size)),
       data.schema && schemaTag(data.schema),
-      h('div.actions',
-        segmented(`${label} format`, formats, data.format, (format) => { data.format = format; }),
-        copyButton(`Copy the ${label.toLowerCase()}`, () => text))),
+      h(
+        'div.actions',
+        segmented(`${label} format`, formats, data.format, (format) => {
+          data.format = format;
+        }),
+        copyButton(`Copy the ${label.toLowerCase()}`, () => text),
+      ),
+    ),
     data.schemaError && notice('warning', data.schemaError),
     data.truncated && notice('info', 'Only the first 64 KiB are shown. An export contains the whole record.'),
-    codeBlock(label, data.format === 'json' ? highlightJSON(text) : text));
+    codeBlock(label, data.format === 'json' ? highlightJSON(text) : text),
+  );
 }

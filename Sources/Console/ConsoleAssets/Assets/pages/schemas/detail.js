@@ -18,28 +18,41 @@ export default function subjectPage(subject) {
   const resource = poll('schema', { subject, version: param('version'), against: param('against') }, 10);
   // The previous version stays visible while the next one loads, so the controls keep the focus.
   const shown = retain(`shown schema ${subject}`, () => ({}));
-  shown.schema = resource.error ? resource.data : resource.data ?? shown.schema;
+  shown.schema = resource.error ? resource.data : (resource.data ?? shown.schema);
   const { schema } = shown;
   return [
     pageHeader({
       title: subject,
       parent: { label: 'Schemas', path: ['schemas'] },
       badges: schema && [
-        tag(schemaType(schema.type)), schema.compatibility && tag(`Compatibility: ${words(schema.compatibility)}`),
+        tag(schemaType(schema.type)),
+        schema.compatibility && tag(`Compatibility: ${words(schema.compatibility)}`),
       ],
       actions: schema && button('New version', () => openRegister(schema), { symbol: 'plus', kind: 'primary' }),
     }),
-    schema ? h('div.schema-layout', versionList(schema), h('div.stack', versionCard(schema), references(schema)))
+    schema
+      ? h('div.schema-layout', versionList(schema), h('div.stack', versionCard(schema), references(schema)))
       : whenLoaded(resource),
   ];
 }
 
 function versionList({ subject, versions, version }) {
-  return h('nav.card.versions', { 'aria-label': 'Versions' }, versions.toReversed().map((number, index) => h('a', {
-    key: number,
-    href: href(['schemas', subject], { version: number, view: param('view') }),
-    'aria-current': number === version ? 'page' : null,
-  }, `Version ${number}`, index === 0 && tag('Latest'))));
+  return h(
+    'nav.card.versions',
+    { 'aria-label': 'Versions' },
+    versions.toReversed().map((number, index) =>
+      h(
+        'a',
+        {
+          key: number,
+          href: href(['schemas', subject], { version: number, view: param('view') }),
+          'aria-current': number === version ? 'page' : null,
+        },
+        `Version ${number}`,
+        index === 0 && tag('Latest'),
+      ),
+    ),
+  );
 }
 
 function versionCard({ versions, version, id, type, text, against, diff }) {
@@ -48,24 +61,47 @@ function versionCard({ versions, version, id, type, text, against, diff }) {
   const lines = (op) => diff.filter((line) => line.op === op).length;
   const others = versions.filter((number) => number !== version).map((number) => [number, `Since version ${number}`]);
   const actions = [
-    showsDiff && select(others, {
-      'aria-label': 'Compare with', value: String(against),
-      onchange: (event) => setParams({ version, against: event.target.value }),
-    }),
-    diff && segmented('View', { '': 'Changes', schema: 'Schema' }, showsDiff ? '' : 'schema',
-      (view) => setParams({ view })),
+    showsDiff &&
+      select(others, {
+        'aria-label': 'Compare with',
+        value: String(against),
+        onchange: (event) => setParams({ version, against: event.target.value }),
+      }),
+    diff &&
+      segmented('View', { '': 'Changes', schema: 'Schema' }, showsDiff ? '' : 'schema', (view) => setParams({ view })),
     copyButton('Copy the schema', () => text),
   ];
   const description = [`Schema ID ${id}`, showsDiff && ` · lines added: ${lines('+')}, removed: ${lines('-')}`];
-  return card({ title: `Version ${version}`, description, actions }, h('div.card-body', showsDiff
-    ? codeBlock('Changes', diff.map((line) => (
-      h('span.line', { class: LINE_CLASSES[line.op] }, `${line.op} `, highlight(line.text), '\n'))))
-    : codeBlock('Schema', highlight(text))));
+  return card(
+    { title: `Version ${version}`, description, actions },
+    h(
+      'div.card-body',
+      showsDiff
+        ? codeBlock(
+            'Changes',
+            diff.map((line) =>
+              h('span.line', { class: LINE_CLASSES[line.op] }, `${line.op} `, highlight(line.text), '\n'),
+            ),
+          )
+        : codeBlock('Schema', highlight(text)),
+    ),
+  );
 }
 
 function references(schema) {
-  return schema.references.length > 0 && card({ title: 'References' }, h('div.card-body',
-    properties(schema.references.map(({ name, subject, version }) => [
-      h('code', name), h('a', { href: href(['schemas', subject], { version }) }, `${subject}, version ${version}`),
-    ]))));
+  return (
+    schema.references.length > 0 &&
+    card(
+      { title: 'References' },
+      h(
+        'div.card-body',
+        properties(
+          schema.references.map(({ name, subject, version }) => [
+            h('code', name),
+            h('a', { href: href(['schemas', subject], { version }) }, `${subject}, version ${version}`),
+          ]),
+        ),
+      ),
+    )
+  );
 }

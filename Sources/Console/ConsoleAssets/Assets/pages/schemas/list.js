@@ -17,11 +17,19 @@ export default function schemasPage() {
     pageHeader({
       title: 'Schemas',
       description: compatibility && `The default compatibility level is ${words(compatibility).toLowerCase()}.`,
-      actions: resource && button('Register a schema', () => openRegister(), writes({ symbol: 'plus', kind: 'primary' })),
+      actions:
+        resource && button('Register a schema', () => openRegister(), writes({ symbol: 'plus', kind: 'primary' })),
     }),
-    card({}, resource ? whenLoaded(resource, subjectTable)
-      : emptyState('schema', 'No schema registry is configured',
-        ['Set ', h('code', 'console.schema.registry.url'), ' to browse schemas and decode records.'])),
+    card(
+      {},
+      resource
+        ? whenLoaded(resource, subjectTable)
+        : emptyState('schema', 'No schema registry is configured', [
+            'Set ',
+            h('code', 'console.schema.registry.url'),
+            ' to browse schemas and decode records.',
+          ]),
+    ),
   ];
 }
 
@@ -33,7 +41,10 @@ function subjectTable({ subjects }) {
     return topics.has(topic) ? [topicLink(topic, { tab: 'records' }), ' ', tag(words(part))] : h('span.muted', UNKNOWN);
   };
   return table({
-    label: 'subjects', rows: subjects, key: String, search: String,
+    label: 'subjects',
+    rows: subjects,
+    key: String,
+    search: String,
     empty: emptyState('schema', 'No subjects', 'A subject appears when a producer registers its first schema.'),
     columns: [
       { label: 'Subject', value: String, cell: (name) => h('a.name', { href: href(['schemas', name]) }, name) },

@@ -34,12 +34,18 @@ export function openRegister(base) {
     fields: (values) => [
       fieldRow(
         textField('Subject', 'subject', {
-          value: base?.subject, readonly: Boolean(base), required: true, placeholder: 'orders-value',
+          value: base?.subject,
+          readonly: Boolean(base),
+          required: true,
+          placeholder: 'orders-value',
         }),
-        selectField('Type', 'type', SCHEMA_TYPES, { value: base?.type })),
+        selectField('Type', 'type', SCHEMA_TYPES, { value: base?.type }),
+      ),
       textArea('Schema', 'schema', { rows: 14, value: base?.text, required: true }),
       textArea('References', 'references', {
-        rows: 2, value: references, hint: 'Optional. One name=subject:version per line.',
+        rows: 2,
+        value: references,
+        hint: 'Optional. One name=subject:version per line.',
       }),
       h('div.actions', button('Check compatibility', runCheck)),
       check && (!('schema' in values) || JSON.stringify(values) === check.values) && verdict(check),

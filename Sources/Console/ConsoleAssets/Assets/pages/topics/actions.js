@@ -13,13 +13,17 @@ export function openCreateTopic() {
     action: 'Create',
     fields: () => [
       textField('Name', 'name', {
-        required: true, maxlength: 249, hint: 'Letters, digits, periods, underscores and hyphens.',
+        required: true,
+        maxlength: 249,
+        hint: 'Letters, digits, periods, underscores and hyphens.',
       }),
       fieldRow(
         numberField('Partitions', 'partitions', { min: 1, placeholder: 'Broker default' }),
-        numberField('Replication factor', 'replicationFactor', { min: 1, placeholder: 'Broker default' })),
+        numberField('Replication factor', 'replicationFactor', { min: 1, placeholder: 'Broker default' }),
+      ),
       textArea('Configuration', 'configs', {
-        placeholder: 'cleanup.policy=compact', hint: 'Optional. One name=value per line.',
+        placeholder: 'cleanup.policy=compact',
+        hint: 'Optional. One name=value per line.',
       }),
     ],
     submit: async ({ name, partitions, replicationFactor, configs }) => {
@@ -41,10 +45,15 @@ export function openAddPartitions({ name, partitions }) {
     action: 'Add partitions',
     fields: () => [
       numberField('New partition count', 'count', {
-        required: true, min: partitions.length + 1, hint: `The current count is ${partitions.length}.`,
+        required: true,
+        min: partitions.length + 1,
+        hint: `The current count is ${partitions.length}.`,
       }),
-      notice('warning', 'Partitions cannot be removed again. New records with an existing key may go to a different '
-        + 'partition than before.'),
+      notice(
+        'warning',
+        'Partitions cannot be removed again. New records with an existing key may go to a different ' +
+          'partition than before.',
+      ),
     ],
     submit: async ({ count }) => {
       await post('topics/add-partitions', { name, count: Number(count), confirm: name });
@@ -76,8 +85,12 @@ export function openEditSetting(topic, config) {
 export function confirmRestoreDefault(topic, config) {
   confirmAction({
     title: 'Restore the default',
-    text: [`Topic ${topic} will use the broker’s value of `, h('code', config.name), '. ',
-      deletesRecords(config.name) && 'This change can make the brokers delete records.'],
+    text: [
+      `Topic ${topic} will use the broker’s value of `,
+      h('code', config.name),
+      '. ',
+      deletesRecords(config.name) && 'This change can make the brokers delete records.',
+    ],
     action: 'Restore',
     submit: () => configure(topic, config.name, null),
   });
@@ -86,8 +99,8 @@ export function confirmRestoreDefault(topic, config) {
 const PROTECTION = 'deletion.protection.enable';
 
 /** True if the topic rejects deletion. `configs` is null if the user may not describe the configuration. */
-export const isProtected = ({ configs }) => (
-  Boolean(configs?.some((config) => config.name === PROTECTION && config.value === 'true')));
+export const isProtected = ({ configs }) =>
+  Boolean(configs?.some((config) => config.name === PROTECTION && config.value === 'true'));
 
 export function confirmProtection(topic) {
   const protects = !isProtected(topic);
@@ -106,8 +119,9 @@ export function confirmDeleteTopic(topic) {
   const { name } = topic;
   confirmAction({
     title: 'Delete topic',
-    text: 'The topic and all of its records will be deleted. If the cluster retains the topic, you can undelete it '
-      + 'for a limited time under Deleted topics.',
+    text:
+      'The topic and all of its records will be deleted. If the cluster retains the topic, you can undelete it ' +
+      'for a limited time under Deleted topics.',
     obstacle: isProtected(topic) && 'This topic is protected from deletion. Remove the protection first.',
     action: 'Delete topic',
     typeToConfirm: name,

@@ -26,9 +26,14 @@ const COLUMNS = [
   numberColumn('Partitions', (topic) => topic.partitions),
   numberColumn('Size of all replicas', (topic) => topic.size, bytes),
   {
-    cell: (topic) => !topic.restoring && h('span.nowrap',
-      button('Undelete', () => openUndelete(topic), writes()), ' ',
-      button('Purge', () => confirmPurge(topic), writes())),
+    cell: (topic) =>
+      !topic.restoring &&
+      h(
+        'span.nowrap',
+        button('Undelete', () => openUndelete(topic), writes()),
+        ' ',
+        button('Purge', () => confirmPurge(topic), writes()),
+      ),
   },
 ];
 
@@ -39,10 +44,19 @@ export function deletedTopicsPage() {
       parent: { label: 'Topics', path: ['topics'] },
       description: 'A deleted topic can be undeleted until it expires, or until a disk runs low on space.',
     }),
-    card({}, whenLoaded(poll('deleted-topics', {}, 3), ({ topics }) => table({
-      label: 'deleted topics', rows: topics, columns: COLUMNS, key: (topic) => topic.id, search: (topic) => topic.name,
-      empty: emptyState('topic', 'No deleted topics', 'The deleted topics that you may describe appear here.'),
-    }))),
+    card(
+      {},
+      whenLoaded(poll('deleted-topics', {}, 3), ({ topics }) =>
+        table({
+          label: 'deleted topics',
+          rows: topics,
+          columns: COLUMNS,
+          key: (topic) => topic.id,
+          search: (topic) => topic.name,
+          empty: emptyState('topic', 'No deleted topics', 'The deleted topics that you may describe appear here.'),
+        }),
+      ),
+    ),
   ];
 }
 
@@ -54,12 +68,17 @@ function openUndelete(topic) {
     fields: () => [
       h('p', 'The topic will return with its records, its configuration and the offsets of its consumer groups.'),
       textField('Name', 'newName', {
-        value: name, required: true, maxlength: 249, hint: 'Enter another name if this name is in use again.',
+        value: name,
+        required: true,
+        maxlength: 249,
+        hint: 'Enter another name if this name is in use again.',
       }),
-      isIncomplete(topic) && notice('warning',
-        `No complete copy remains of these partitions: ${topic.incompletePartitions.join(', ')}.`),
-      selectField('If a partition has no complete copy', 'incomplete',
-        [['refuse', 'Do not undelete the topic'], ['restore', 'Restore the records that remain']]),
+      isIncomplete(topic) &&
+        notice('warning', `No complete copy remains of these partitions: ${topic.incompletePartitions.join(', ')}.`),
+      selectField('If a partition has no complete copy', 'incomplete', [
+        ['refuse', 'Do not undelete the topic'],
+        ['restore', 'Restore the records that remain'],
+      ]),
     ],
     submit: async ({ newName, incomplete }) => {
       await post('topics/undelete', { name, id, newName, incomplete });

@@ -5,9 +5,7 @@ import { byteRate, bytes, count, rate } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
 import { href } from '../../core/router.js';
 import { timeChart } from '../../ui/chart.js';
-import {
-  brokerLink, button, card, figures, groupLink, iconButton, pageHeader, tabs, writes,
-} from '../../ui/layout.js';
+import { brokerLink, button, card, figures, groupLink, iconButton, pageHeader, tabs, writes } from '../../ui/layout.js';
 import { emptyState, stateBadge, tag, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 import { diagnosis } from '../cluster/doctor.js';
@@ -17,7 +15,12 @@ import { openReassignment } from '../reassignments.js';
 import { recordBrowser } from '../records/browser.js';
 import { openProduce } from '../records/produce.js';
 import {
-  confirmDeleteTopic, confirmProtection, confirmRestoreDefault, isProtected, openAddPartitions, openEditSetting,
+  confirmDeleteTopic,
+  confirmProtection,
+  confirmRestoreDefault,
+  isProtected,
+  openAddPartitions,
+  openEditSetting,
 } from './actions.js';
 import { isInternal, partitionBadge, replicaList, topicBadge } from './replicas.js';
 
@@ -29,7 +32,9 @@ export default function topicPage(name) {
       title: name,
       parent: { label: 'Topics', path: ['topics'] },
       badges: topic && [
-        healthBadge(topic.partitions), isInternal(topic) && tag('Internal'), isProtected(topic) && tag('Protected'),
+        healthBadge(topic.partitions),
+        isInternal(topic) && tag('Internal'),
+        isProtected(topic) && tag('Protected'),
       ],
       actions: topic && [
         button('Delete', () => confirmDeleteTopic(topic), writes({ symbol: 'trash' })),
@@ -38,14 +43,16 @@ export default function topicPage(name) {
         button('Produce', () => openProduce(topic), writes({ symbol: 'play', kind: 'primary' })),
       ],
     }),
-    whenLoaded(resource, () => tabs([
-      { id: 'overview', label: 'Overview', view: () => overview(topic) },
-      { id: 'records', label: 'Records', view: () => recordBrowser(topic) },
-      { id: 'groups', label: 'Groups', count: topic.groups.length, view: () => card({}, groupTable(topic)) },
-      { id: 'configuration', label: 'Configuration', view: () => card({}, configuration(topic)) },
-      { id: 'timeline', label: 'Timeline', view: () => timeline({ topic: name }) },
-      { id: 'diagnosis', label: 'Diagnosis', view: () => diagnosis('topic', name) },
-    ])),
+    whenLoaded(resource, () =>
+      tabs([
+        { id: 'overview', label: 'Overview', view: () => overview(topic) },
+        { id: 'records', label: 'Records', view: () => recordBrowser(topic) },
+        { id: 'groups', label: 'Groups', count: topic.groups.length, view: () => card({}, groupTable(topic)) },
+        { id: 'configuration', label: 'Configuration', view: () => card({}, configuration(topic)) },
+        { id: 'timeline', label: 'Timeline', view: () => timeline({ topic: name }) },
+        { id: 'diagnosis', label: 'Diagnosis', view: () => diagnosis('topic', name) },
+      ]),
+    ),
   ];
 }
 
@@ -58,8 +65,11 @@ function healthBadge(partitions) {
 
 function overview(topic) {
   const { times } = topic.history;
-  const chart = (label, name, format) => card({ title: label, actions: h('span.chart-value', format(topic[name])) },
-    timeChart({ label, times, values: topic.history[name], format, isSize: format === byteRate }));
+  const chart = (label, name, format) =>
+    card(
+      { title: label, actions: h('span.chart-value', format(topic[name])) },
+      timeChart({ label, times, values: topic.history[name], format, isSize: format === byteRate }),
+    );
   return [
     figures([
       { label: 'Partitions', value: count(topic.partitions.length) },
@@ -67,17 +77,22 @@ function overview(topic) {
       { label: 'Records', value: count(topic.records) },
       { label: 'Size', value: bytes(topic.size), note: 'without replication' },
     ]),
-    h('div.columns',
-      chart('Records per second', 'recordsPerSecond', rate), chart('Bytes per second', 'bytesPerSecond', byteRate)),
+    h(
+      'div.columns',
+      chart('Records per second', 'recordsPerSecond', rate),
+      chart('Bytes per second', 'bytesPerSecond', byteRate),
+    ),
     card({ title: 'Partitions' }, partitionTable(topic)),
   ];
 }
 
 function partitionTable({ name, partitions }) {
-  const recordsLink = ({ partition }) => (
-    h('a', { href: href(['topics', name], { tab: 'records', partition }) }, `Partition ${partition}`));
+  const recordsLink = ({ partition }) =>
+    h('a', { href: href(['topics', name], { tab: 'records', partition }) }, `Partition ${partition}`);
   return table({
-    label: 'partitions', rows: partitions, key: (row) => row.partition,
+    label: 'partitions',
+    rows: partitions,
+    key: (row) => row.partition,
     columns: [
       { label: 'Partition', value: (row) => row.partition, cell: recordsLink },
       { label: 'Status', value: (row) => row.isr.length, cell: partitionBadge },
@@ -88,8 +103,13 @@ function partitionTable({ name, partitions }) {
       numberColumn('End offset', (row) => row.endOffset),
       numberColumn('Size', (row) => row.size, bytes),
       {
-        cell: (row) => iconButton(`Reassign partition ${row.partition}`, 'move',
-          () => openReassignment({ topic: name, ...row }), writes()),
+        cell: (row) =>
+          iconButton(
+            `Reassign partition ${row.partition}`,
+            'move',
+            () => openReassignment({ topic: name, ...row }),
+            writes(),
+          ),
       },
     ],
   });
@@ -97,7 +117,10 @@ function partitionTable({ name, partitions }) {
 
 function groupTable({ groups }) {
   return table({
-    label: 'groups', rows: groups, key: (group) => group.id, search: (group) => group.id,
+    label: 'groups',
+    rows: groups,
+    key: (group) => group.id,
+    search: (group) => group.id,
     empty: emptyState('group', 'No group reads this topic', 'A group appears here once it has committed an offset.'),
     columns: [
       { label: 'Group', value: (group) => group.id, cell: (group) => groupLink(group.id) },
@@ -109,12 +132,24 @@ function groupTable({ groups }) {
 
 function configuration({ name, configs }) {
   if (!configs) {
-    return emptyState('lock', 'You do not have permission to see this',
-      'The configuration requires the DescribeConfigs operation on the topic.');
+    return emptyState(
+      'lock',
+      'You do not have permission to see this',
+      'The configuration requires the DescribeConfigs operation on the topic.',
+    );
   }
-  return configTable(configs, (config) => !config.isReadOnly && [
-    /topic/i.test(config.source) && iconButton(`Restore the default of ${config.name}`, 'sync',
-      () => confirmRestoreDefault(name, config), writes({ key: 'restore' })),
-    iconButton(`Edit ${config.name}`, 'edit', () => openEditSetting(name, config), writes()),
-  ]);
+  return configTable(
+    configs,
+    (config) =>
+      !config.isReadOnly && [
+        /topic/i.test(config.source) &&
+          iconButton(
+            `Restore the default of ${config.name}`,
+            'sync',
+            () => confirmRestoreDefault(name, config),
+            writes({ key: 'restore' }),
+          ),
+        iconButton(`Edit ${config.name}`, 'edit', () => openEditSetting(name, config), writes()),
+      ],
+  );
 }

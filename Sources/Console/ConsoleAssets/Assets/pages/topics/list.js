@@ -15,7 +15,8 @@ import { isInternal, topicBadge } from './replicas.js';
 
 const COLUMNS = [
   {
-    label: 'Name', value: (topic) => topic.name,
+    label: 'Name',
+    value: (topic) => topic.name,
     cell: (topic) => [topicLink(topic.name), isInternal(topic) && [' ', tag('Internal')]],
   },
   { label: 'Status', value: (topic) => (topic.offline > 0 ? 0 : 2 - (topic.underReplicated > 0)), cell: topicBadge },
@@ -53,11 +54,22 @@ function content({ topics, sampledAt }) {
       { label: 'Size', value: bytes(sampled('size')), note: 'without replication' },
       { label: 'Records in', value: rate(sampled('recordsPerSecond')), note: byteRate(sampled('bytesPerSecond')) },
     ]),
-    card({}, table({
-      label: 'topics', rows, columns: COLUMNS, key: (topic) => topic.name, search: (topic) => topic.name,
-      controls: checkbox('Internal topics', showsInternal, (internal) => setParams({ internal })),
-      empty: emptyState('topic', 'No topics', session.user && 'The cluster has no topics that you may describe.',
-        button('Create your first topic', openCreateTopic, writes({ symbol: 'plus' }))),
-    })),
+    card(
+      {},
+      table({
+        label: 'topics',
+        rows,
+        columns: COLUMNS,
+        key: (topic) => topic.name,
+        search: (topic) => topic.name,
+        controls: checkbox('Internal topics', showsInternal, (internal) => setParams({ internal })),
+        empty: emptyState(
+          'topic',
+          'No topics',
+          session.user && 'The cluster has no topics that you may describe.',
+          button('Create your first topic', openCreateTopic, writes({ symbol: 'plus' })),
+        ),
+      }),
+    ),
   ];
 }

@@ -9,11 +9,18 @@ export const isInternal = ({ name, internal }) => internal || name === '_schemas
 
 /** One tile per replica, styled as in the partition map. */
 export function replicaList({ leader, replicas, isr }) {
-  return h('span.replicas', replicas.map((id) => {
-    const role = (id === leader && 'leader') || (isr.includes(id) ? 'in sync' : 'out of sync');
-    return h('span.replica', { class: role.replaceAll(' ', '-'), title: `Broker ${id}: ${role}` },
-      id, h('span.visually-hidden', ` ${role}, `));
-  }));
+  return h(
+    'span.replicas',
+    replicas.map((id) => {
+      const role = (id === leader && 'leader') || (isr.includes(id) ? 'in sync' : 'out of sync');
+      return h(
+        'span.replica',
+        { class: role.replaceAll(' ', '-'), title: `Broker ${id}: ${role}` },
+        id,
+        h('span.visually-hidden', ` ${role}, `),
+      );
+    }),
+  );
 }
 
 export function partitionBadge({ leader, replicas, isr }) {
