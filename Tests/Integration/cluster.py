@@ -72,9 +72,10 @@ def crc32c(data):
     return crc ^ 0xFFFFFFFF
 
 
-def batch(records, count, attributes=0):
+def batch(records, count, attributes=0, producer=-1, sequence=-1):
     """Builds a record batch with its checksum from `count` encoded records. `attributes` selects the codec."""
-    body = struct.pack(">hiqqqhii", attributes, count - 1, 1, 1, -1, -1, -1, count) + records
+    body = struct.pack(">hiqqqhii", attributes, count - 1, 1, 1, producer, min(producer, 0), sequence, count)
+    body += records
     return struct.pack(">qiibI", 0, len(body) + 9, -1, 2, crc32c(body)) + body
 
 

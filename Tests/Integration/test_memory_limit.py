@@ -19,6 +19,8 @@ MIB = 1 << 20
 LIMIT = 128 * MIB
 # The broker process must leave a quarter of the limit to the child process that serves the console.
 BROKER_SHARE = LIMIT * 3 // 4
+POLICY_VIOLATION = 44
+KAFKA_STORAGE_ERROR = 56
 UNDER_REPLICATED = "kafka_server_replicamanager_underreplicatedpartitions"
 
 
@@ -41,6 +43,30 @@ def fetch(replica=-1, wait_ms=0, min_bytes=0, offset=None):
 def produce(records):
     body = struct.pack(">hhii", -1, -1, 30000, 1) + string(b"t") + struct.pack(">iii", 1, 0, len(records)) + records
     return request(0, 7, body)
+
+
+def create_topics(*topics):
+    """A CreateTopics request of version 2 for pairs of a name and a partition count, with one replica."""
+    entries = b"".join(string(name) + struct.pack(">ihii", partitions, 1, 0, 0) for name, partitions in topics)
+    return request(19, 2, struct.pack(">i", len(topics)) + entries + struct.pack(">ib", 60000, 0))
+
+
+def create_partitions(name, count):
+    return request(37, 0, struct.pack(">i", 1) + string(name) + struct.pack(">iiib", count, -1, 60000, 0))
+
+
+def first_topic_error(response):
+    """Returns the error code of the first topic in the response to `create_topics` or `create_partitions`."""
+    return decode_binary_at(">h", response, 14 + decode_binary_at(">h", response, 12)[0])[0]
+
+
+def produce_as(producer, sequence):
+    """A Produce request with one record from an idempotent producer."""
+    return produce(batch(b"\x0e\0\0\0\1\2x\0", 1, producer=producer, sequence=sequence))
+
+
+def produce_error(connection):
+    return decode_binary_at(">h", receive(connection), 19)[0]
 
 
 def varint(number):
@@ -73,7 +99,7 @@ def write(bootstrap, count, size):
 
 
 class MemoryCase(unittest.TestCase):
-    def connect(self, count, first_request=b""):
+    def connect(self, count, first_request=b"", port=None):
         """Opens up to `count` connections to node 1, which stay open until `disconnect` is called."""
         opened = []
         for _ in range(count):
@@ -81,7 +107,7 @@ class MemoryCase(unittest.TestCase):
                 connection = self.connections.enter_context(socket.socket())
                 connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16 << 10)
                 connection.settimeout(60)
-                connection.connect(("127.0.0.1", self.node.port))
+                connection.connect(("127.0.0.1", port or self.node.port))
                 connection.sendall(first_request)
                 opened.append(connection)
         return opened
@@ -203,11 +229,11 @@ class SmallContainer(MemoryCase):
             body = b"\0\0\0\1" + varint(size) + bytes(size) + b"\0"
             message = produce(batch(gzip.compress(varint(len(body)) + body), 1, attributes=1))
             for connection in self.connect(8, message):
-                self.assertEqual(decode_binary_at(">h", receive(connection), 19)[0], error)
+                self.assertEqual(produce_error(connection), error)
         self.assert_survives()
 
-    def test_new_group_members_are_rejected_near_the_limit_while_records_are_still_accepted(self):
-        self.start(group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1)
+    def fill_memory_with_groups(self):
+        """Joins new groups until the node closes the connection, and returns the number of groups."""
         [connection] = self.connect(1, request(10, 0, string(b"g")))
         receive(connection)
 
@@ -219,9 +245,47 @@ class SmallContainer(MemoryCase):
             return receive(connection)
 
         eventually(lambda: join(0)[4:6] == b"\0\0", "the group coordinator")
-        self.assertIn(next(number for number in range(1, 300) if not join(number)), range(30, 100))
+        return next(number for number in range(1, 300) if not join(number))
+
+    def test_new_group_members_are_rejected_near_the_limit_while_records_are_still_accepted(self):
+        self.start(group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1)
+        self.assertIn(self.fill_memory_with_groups(), range(30, 100))
         self.assertIn("limit=state_memory", self.node.tail())
         self.run_producers(1, 3, 50_000)
+
+    def test_new_producer_ids_get_a_retriable_error_near_the_limit_while_known_producers_continue(self):
+        self.start(group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1)
+        [connection] = self.connect(1, produce_as(1, 0) + produce_as(2, 7))
+        self.assertEqual([produce_error(connection) for _ in range(2)], [0, 0])
+        self.fill_memory_with_groups()
+        connection.sendall(produce_as(3, 0) + produce_as(4, 7) + produce_as(1, 0) + produce_as(1, 1) + produce_as(2, 8))
+        self.assertEqual([produce_error(connection) for _ in range(5)], [KAFKA_STORAGE_ERROR] * 2 + [0] * 3)
+        self.assertIn("newProducerRejected", self.node.tail())
+
+    def test_partitions_that_cannot_fit_are_rejected_also_if_the_requests_are_pipelined(self):
+        self.start()
+        [connection] = self.connect(1, create_topics((b"large", 9000), (b"small", 1)) + create_partitions(b"t", 9000))
+        for response in receive(connection), receive(connection):
+            self.assertEqual(first_topic_error(response), POLICY_VIOLATION)
+            self.assertIn(b"raise the memory limit", response)
+        connection.sendall(b"".join(create_topics((b"t%d" % number, 1200)) for number in range(30)))
+        errors = [first_topic_error(receive(connection)) for _ in range(30)]
+        self.assertEqual(sorted(errors), [0] * 4 + [POLICY_VIOLATION] * 26)
+        connection.sendall(create_topics((b"small", 9000)) + create_topics((b"__consumer_offsets", 200)))
+        topic_already_exists = 36
+        self.assertEqual([first_topic_error(receive(connection)) for _ in range(2)], [topic_already_exists, 0])
+        self.assert_survives()
+
+    def test_connections_to_the_controller_listener_are_bounded_and_do_not_keep_a_restarted_node_out(self):
+        self.start(3)
+        # Node 3 can register again only if it reaches node 1, because the quorum needs both nodes.
+        self.cluster.nodes[2].kill()
+        self.cluster.nodes[3].kill()
+        opened = self.connect(1300, request(18, 0, b""), port=self.cluster.controller_port(1))
+        self.assertIn(len([connection for connection in opened if receive(connection)]), range(1100, 1153))
+        self.cluster.nodes[3].start()
+        self.cluster.nodes[3].wait_ready(120)
+        self.assert_within_its_share()
 
     def test_connections_beyond_the_derived_limit_are_rejected(self):
         self.start()

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Model
 package import RequestPipeline
 package import ServerCore
 internal import ShareDelivery
@@ -47,6 +48,11 @@ package final class APIDispatcher: RequestHandler {
                 try entry.handle(allowed)
             }
             if let connection, connection.isFromNode == nil, !header.apiKey.isHandshake {
+                if listener.kind == .controller, header.apiKey.isSentByNodesToControllers,
+                    scope.access?.isAllowed(.clusterAction) != false
+                {
+                    connection.admitIfProvisional()
+                }
                 connection.isFromNode = false
             }
         } catch {
@@ -72,5 +78,17 @@ extension ApiKey {
     /// True for the handshake APIs, with which both nodes and clients begin a connection.
     fileprivate var isHandshake: Bool {
         self == .apiVersions || self == .saslHandshake || self == .saslAuthenticate
+    }
+
+    /// True for the APIs with which brokers and controllers can begin their use of a controller listener.
+    fileprivate var isSentByNodesToControllers: Bool {
+        switch self {
+        case .fetch, .fetchSnapshot, .vote, .beginQuorumEpoch, .endQuorumEpoch, .addRaftVoter,
+            .removeRaftVoter, .updateRaftVoter, .brokerRegistration, .brokerHeartbeat,
+            .controllerRegistration, .alterPartition, .allocateProducerIds, .assignReplicasToDirs,
+            .envelope, .createTopics:
+            true
+        default: false
+        }
     }
 }

@@ -96,13 +96,13 @@ package final class ConnectionManager {
             && context.node.world.transport.descriptorPressure >= .rejectingClients
         let address = PeerAddress.host(of: connection.peer)
         let node = context.node
-        let slot =
-            listener.kind == .broker
-            ? node.brokerConnections.acquire(limit: node.connectionsMax) : nil
+        let slot = node.brokerConnections.acquire(
+            limit: listener.kind == .broker
+                ? node.connectionsMax : controllerConnectionsMax(isFromNode: false))
         let cause: ConnectionRejection? =
             if usesDescriptorReserve {
                 .descriptors
-            } else if listener.kind == .broker, slot == nil {
+            } else if slot == nil {
                 .memoryLimit
             } else {
                 connectionRejection(ofConnectionFrom: address, by: listener)
@@ -112,7 +112,8 @@ package final class ConnectionManager {
             handler.identity.slot = slot
             return handler
         }
-        guard mayBeBroker, provisionalConnections.reserveSlot() else {
+        let mayBeNode = mayBeBroker || (listener.kind == .controller && slot == nil)
+        guard mayBeNode, provisionalConnections.reserveSlot() else {
             recordRejection(rejection, of: connection.peer, by: listener)
             return nil
         }
@@ -121,6 +122,21 @@ package final class ConnectionManager {
             handler, reason: rejection,
             isEncrypted: context.node.security.tls(of: listener.name) != nil)
         return handler
+    }
+
+    /// Returns the number of connections on all listeners up to which a controller listener accepts a connection.
+    ///
+    /// The limit is an eighth higher than the limit of the broker listeners, so that their clients cannot keep an
+    /// administrator out. Another eighth is reserved for the connections of other nodes.
+    func controllerConnectionsMax(isFromNode: Bool) -> Int {
+        let node = context.node
+        guard node.memory.limit != nil else { return .max }
+        let planned = node.memory.connectionsMax
+        // A value of `max.connections` in the configuration file replaces the planned limit of the broker listeners.
+        let configured =
+            node.connectionsMax == .max && node.configuration.isBroker
+            ? node.configuration.settings.int("max.connections") : 0
+        return max(planned, configured) + planned / (isFromNode ? 4 : 8)
     }
 
     /// Whether other brokers connect to `listener`.

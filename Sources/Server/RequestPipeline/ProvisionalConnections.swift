@@ -5,7 +5,8 @@ internal import Ports
 internal import ServerCore
 internal import Wire
 
-/// One loop's connections to the inter-broker listener that exceed a limit but may come from another broker.
+/// One loop's connections to the inter-broker listener or a controller listener that exceed a limit but may come from
+/// another node.
 ///
 /// A connection flood must not keep a follower out, and the source address does not identify a broker. Therefore
 /// a connection over the limit stays open until its requests show what it is (decision 0083):
@@ -69,7 +70,7 @@ final class ProvisionalConnections {
         guard let index = entries.firstIndex(where: { $0.connection === connection }),
             !entries[index].isAnnounced
         else { return true }
-        guard Self.announcesBroker(frame) else {
+        guard Self.announcesNode(frame, on: connection.server.listener) else {
             reject(connection)
             return false
         }
@@ -82,16 +83,23 @@ final class ProvisionalConnections {
     /// Moves a provisional connection that has sent an inter-broker request to its `PeerReserve`, or rejects the
     /// connection if that reserve is full.
     func admitToReserve(_ connection: ClientConnection) {
+        guard let slot = reservedSlot(for: connection) else { return reject(connection) }
+        connection.identity.slot = slot
+        remove(connection)
+    }
+
+    private func reservedSlot(for connection: ClientConnection) -> ConnectionCounter.Slot? {
         let context = connection.server.context
+        guard connection.server.listener.kind == .broker else {
+            return context.node.brokerConnections.acquire(
+                limit: connection.server.connectionManager.controllerConnectionsMax(
+                    isFromNode: true))
+        }
         let isVerified = connection.identity.isVerifiedFollower
         let otherBrokers = max(context.image.allBrokers.count - 1, 1)
         let limit = otherBrokers * context.node.reservedConnectionsPerBroker(isVerified: isVerified)
         let reserve = context.node.peerReserve(isVerified: isVerified)
-        guard let slot = reserve.connections.acquire(limit: limit) else {
-            return reject(connection)
-        }
-        connection.identity.slot = slot
-        remove(connection)
+        return reserve.connections.acquire(limit: limit)
     }
 
     /// Removes a provisional connection that has closed or has been admitted.
@@ -119,13 +127,25 @@ final class ProvisionalConnections {
         loop.scheduleTimer(at: loop.now + delay) { self.reject(connection) }
     }
 
-    private static func announcesBroker(_ frame: SharedBytes) -> Bool {
+    private static func announcesNode(_ frame: SharedBytes, on listener: ListenerContext) -> Bool {
         do throws(DecodeError) {
             var reader = ByteReader(frame)
             let header = try RequestHeader(request: &reader)
-            return header.apiKey == .apiVersions && header.clientID?.hasPrefix("broker-") == true
+            guard header.apiKey == .apiVersions, let clientID = header.clientID else {
+                return false
+            }
+            if clientID.hasPrefix("broker-") { return true }
+            // An Apache Kafka broker uses its node ID as the client ID of its channels to the controller.
+            return listener.kind == .controller
+                && (clientID.hasPrefix("raft-client-") || clientID == "feature-probe"
+                    || Int32("\(clientID)") != nil)
         } catch {
             return false
         }
     }
+}
+
+extension ClientConnection {
+    /// Admits this connection to the reserve for other nodes if it is provisional. Has no effect otherwise.
+    package func admitIfProvisional() { provisionalPool?.admitToReserve(self) }
 }

@@ -19,13 +19,16 @@ enum CreateTopicsHandler {
         let (access, context, node) = (scope.access, scope.context, scope.shard.context.node)
         return { request, version, driver, completion in
             let quota = ControllerMutationQuota(of: context, node, driver, strictFrom: 6)
-            handle(request, version: version, driver, quota, access: access, completion: completion)
+            handle(
+                request, version: version, driver, quota, access: access, node: node,
+                completion: completion)
         }
     }
 
     static func handle(
         _ request: CreateTopicsRequest, version: Int16, _ driver: ControllerDriver,
         _ quota: ControllerMutationQuota? = nil, access: RequestAuthorizer? = nil,
+        node: Node? = nil,
         completion: @escaping (CreateTopicsResponse) -> Void
     ) {
         let topics = request.topics.map { topic in
@@ -40,10 +43,14 @@ enum CreateTopicsHandler {
         driver.execute(
             commitTimeout: Duration(timeoutMs: request.timeoutMs),
             onTimeout: { results, error in results.map { $0.replacingSuccess(with: error) } }
-        ) { controller, _ in
-            controller.createTopics(
-                topics, validateOnly: request.validateOnly, isWithinQuota: quota.allows,
+        ) { (controller, _) -> ControllerResult<[TopicResult<CreatedTopic>]> in
+            var memory = PartitionMemoryCheck(
+                on: node, image: controller.image, newTopics: topics.map(\.name))
+            let created = controller.createTopics(
+                topics, validateOnly: request.validateOnly,
+                isWithinQuota: { memory.allows($0, quota: quota) },
                 isVisible: { access.canSee(.topic, $0) })
+            return memory.reportingRejections(in: created)
         } completion: { outcome in
             var response = CreateTopicsResponse()
             response.throttleTimeMs = quota.throttleTimeMs

@@ -16,13 +16,13 @@ enum CreatePartitionsHandler {
         let (context, node) = (scope.context, scope.shard.context.node)
         return { request, version, driver, completion in
             let quota = ControllerMutationQuota(of: context, node, driver, strictFrom: 3)
-            handle(request, version: version, driver, quota, completion: completion)
+            handle(request, version: version, driver, quota, node: node, completion: completion)
         }
     }
 
     static func handle(
         _ request: CreatePartitionsRequest, version: Int16, _ driver: ControllerDriver,
-        _ quota: ControllerMutationQuota? = nil,
+        _ quota: ControllerMutationQuota? = nil, node: Node? = nil,
         completion: @escaping (CreatePartitionsResponse) -> Void
     ) {
         let topics = request.topics.map { topic in
@@ -33,9 +33,12 @@ enum CreatePartitionsHandler {
         driver.execute(
             commitTimeout: Duration(timeoutMs: request.timeoutMs),
             onTimeout: { results, error in results.map { $0.replacingSuccess(with: error) } }
-        ) { controller, _ in
-            controller.createPartitions(
-                topics, validateOnly: request.validateOnly, isWithinQuota: quota.allows)
+        ) { (controller, _) -> ControllerResult<[TopicResult<Void>]> in
+            var memory = PartitionMemoryCheck(on: node, image: controller.image)
+            let added = controller.createPartitions(
+                topics, validateOnly: request.validateOnly,
+                isWithinQuota: { memory.allows($0, quota: quota) })
+            return memory.reportingRejections(in: added)
         } completion: { outcome in
             var response = CreatePartitionsResponse()
             response.throttleTimeMs = quota.throttleTimeMs

@@ -7,6 +7,7 @@ internal import ProducerState
 internal import Records
 internal import Replication
 internal import ServerCore
+internal import Telemetry
 
 extension Partition {
     /// The result of an append.
@@ -145,14 +146,25 @@ extension Partition {
     /// True if this partition's coordinator has loaded and accepts requests.
     private var isCoordinatorActive: Bool { coordinator.map { $0.rejection == nil } ?? false }
 
+    /// Appends a validated batch.
+    ///
+    /// A new producer needs memory, but the batches of known producers must not pay for a second look-up in the
+    /// producer table. This method therefore looks for a new producer only if the sequence number is 0. The log rejects
+    /// a new producer with any other sequence number, and the batch gets a second attempt with `isProducerAdmitted`.
     private func append(
-        _ batch: RecordBatchView, epoch: LeaderEpoch, origin: AppendOrigin, mustStartAtZero: Bool
+        _ batch: RecordBatchView, epoch: LeaderEpoch, origin: AppendOrigin, mustStartAtZero: Bool,
+        isProducerAdmitted: Bool = false
     ) -> AppendOutcome {
+        if batch.header.baseSequence == 0, origin == .client, isFromNewProducer(batch),
+            let rejection = rejectionOfNewProducer()
+        {
+            return .rejected(rejection)
+        }
         var batch = batch
         var outcome = ProducePartitionResult()
         do throws(LogError) {
             switch try log.append(
-                &batch, epoch: epoch, origin: origin, mustStartAtZero: mustStartAtZero,
+                &batch, epoch: epoch, origin: origin, mustStartAtZero: !isProducerAdmitted,
                 now: context.loop.wallTime)
             {
             case .appended(let result):
@@ -170,8 +182,38 @@ extension Partition {
                 return .appended(outcome, requiredOffset: earlier.lastOffset.next)
             }
         } catch {
-            return .rejected(handleAppendError(error))
+            guard case .producer(.outOfOrderSequence) = error, !mustStartAtZero,
+                !isProducerAdmitted, isFromNewProducer(batch)
+            else { return .rejected(handleAppendError(error)) }
+            if let rejection = rejectionOfNewProducer() { return .rejected(rejection) }
+            return append(
+                batch, epoch: epoch, origin: origin, mustStartAtZero: false,
+                isProducerAdmitted: true)
         }
+    }
+
+    /// Returns true if appending `batch` would add an entry to the producer table.
+    private func isFromNewProducer(_ batch: RecordBatchView) -> Bool {
+        batch.hasProducerID && log.producers?.entry(batch.header.producerID) == nil
+    }
+
+    /// Returns a retriable error if the node has no memory for the state of another producer (decision 0152).
+    private func rejectionOfNewProducer() -> ProducePartitionResult? {
+        let memory = context.node.memory
+        guard let limit = memory.limit else { return nil }
+        // The producer table doubles its capacity in one step, and a snapshot copies the table. Both allocations must
+        // fit between the threshold for state and the limit, so a partition may have one producer per KiB of the limit.
+        guard log.producers?.count ?? 0 >= limit >> 10 || memory.isStateMemoryExhausted() else {
+            return nil
+        }
+        let message =
+            "The broker's memory limit leaves no room for the state of a new producer. Reuse "
+            + "producers, lower producer.id.expiration.ms, or raise the memory limit."
+        context.metrics.network.limitReached(.stateMemory)
+        context.node.log.write(
+            .warn, "newProducerRejected", peer: "memory",
+            ["topic": name.topic, "cause": message])
+        return .failure(.kafkaStorageError, message)
     }
 
     private func appendedAsLeader(bytes: Int, records: Int) {

@@ -41,7 +41,8 @@ public final class Node: Sendable {
     public let duplicateBrokerAddresses = Mutex<[BrokerID: String]>([:])
     /// The division of the process's memory limit into budgets.
     public let memory: MemoryPlan
-    /// The connections to the broker listeners, of which the memory plan allows `connectionsMax`.
+    /// The connections that count towards the memory plan. The broker listeners accept connections up to
+    /// `connectionsMax`. The controller listeners share this count, but have a higher limit.
     public let brokerConnections = ConnectionCounter()
     public let connectionsMax: Int
     let followerReserve: PeerReserve
@@ -136,7 +137,8 @@ public final class Node: Sendable {
             limit: memory.responseBytes, responseMax: responseMax,
             unchargedMax: memory.unchargedResponseBytes)
         controllerResponseBudget = ResponseBudget(
-            limit: memory.responseBytes / 4, responseMax: responseMax)
+            limit: memory.responseBytes / 4, responseMax: responseMax,
+            unchargedMax: memory.unchargedResponseBytes)
         self.memory = memory
         connectionsMax =
             configuration.settings.fromFile["max.connections"] == nil ? memory.connectionsMax : .max
