@@ -276,6 +276,21 @@ class SmallContainer(MemoryCase):
         self.assertEqual([first_topic_error(receive(connection)) for _ in range(2)], [topic_already_exists, 0])
         self.assert_survives()
 
+    def test_a_controller_without_a_memory_limit_rejects_partitions_that_do_not_fit_on_a_broker(self):
+        self.start(3)
+        self.node.terminate()
+        connection = self.connect(1, create_topics((b"large", 9000)), port=self.cluster.port(2))[0]
+        self.assertIn(b"the memory limit of node 1 leaves room for", receive(connection))
+
+    def test_concurrent_requests_that_validate_many_topics_stay_within_the_limit(self):
+        self.start()
+        validation = create_topics(*((b"v%d" % number, 1) for number in range(2500)))[:-1] + b"\1"
+        # A new topic delays the responses to the following requests until it is committed.
+        for connection in self.connect(12, create_topics((b"new", 1)) + validation):
+            self.assertEqual([bool(receive(connection)) for _ in range(2)], [True, True])
+            self.assert_within_its_share()
+        self.assert_survives()
+
     def test_connections_to_the_controller_listener_are_bounded_and_do_not_keep_a_restarted_node_out(self):
         self.start(3)
         # Node 3 can register again only if it reaches node 1, because the quorum needs both nodes.

@@ -241,13 +241,19 @@ public final class BrokerServer: Sendable {
             let isDurable = configuration.settings.flag("log.flush.before.ack")
             let markerFeatures =
                 [FeatureName.martlet] + (isDurable ? [] : [FeatureName.martletMemory])
+            var features: [(String, ClosedRange<Int16>)] =
+                SupportedFeatures.all.map { ($0.name, $0.levels) }
+                + markerFeatures.map { ($0, 0...1) }
+            if let limit = node.memory.limit,
+                let levels = MemoryLimitFeature.levels(forLimit: limit)
+            {
+                features.append((MemoryLimitFeature.name, levels))
+            }
             registration = BrokerLifecycleManager.Registration(
                 brokerID: configuration.nodeID, clusterID: storage.clusterID,
                 incarnationID: UUID.random { node.world.entropy.next() },
                 endpoints: configuration.advertisedListeners,
-                features: SupportedFeatures.all.map { ($0.name, $0.levels) }
-                    + markerFeatures.map { ($0, 0...1) },
-                rack: configuration.rack,
+                features: features, rack: configuration.rack,
                 directories: brokerStorage.directories.map(\.id).filter { $0 != .lost })
         }
         return ControlPlane(

@@ -3,6 +3,7 @@ internal import Controller
 internal import KRaftServer
 internal import Model
 internal import RequestDispatch
+internal import RequestPipeline
 internal import ServerCore
 internal import WireMessages
 
@@ -23,6 +24,16 @@ enum CreateTopicsHandler {
                 request, version: version, driver, quota, access: access, node: node,
                 completion: completion)
         }
+    }
+
+    /// Forwards the request to the active controller. The result for each topic lists all its configs, even if the
+    /// request only validates. A node with a memory limit charges these results to its request budget.
+    @Sendable static func forward(_ request: CreateTopicsRequest, _ scope: RequestScope) {
+        if scope.shard.context.node.memory.limit != nil {
+            let weight = PartitionMemoryCheck.bytesPerTopic / RequestEntryLimits.memoryPerEntry
+            scope.charge(entries: request.topics.count * weight)
+        }
+        scope.forward()
     }
 
     static func handle(

@@ -31,7 +31,9 @@ enum ControllerAPIs {
         ]
 
     private static let forwarded: [APIEntry] = [
-        adminEntry(.createTopics, 2...7, by: CreateTopicsHandler.handler),
+        adminEntry(
+            .createTopics, 2...7, by: CreateTopicsHandler.handler,
+            forward: CreateTopicsHandler.forward),
         adminEntry(.deleteTopics, 1...6, by: DeleteTopicsHandler.handler),
         adminEntry(
             .alterConfigs, 0...2, by: AlterConfigsHandler.handler,
