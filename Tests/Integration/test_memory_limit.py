@@ -280,7 +280,7 @@ class SmallContainer(MemoryCase):
         self.start(3)
         self.node.terminate()
         connection = self.connect(1, create_topics((b"large", 9000)), port=self.cluster.port(2))[0]
-        self.assertIn(b"the memory limit of node 1 leaves room for", receive(connection))
+        self.assertIn(b"the memory limit of node 1 allows only", receive(connection))
 
     def test_concurrent_requests_that_validate_many_topics_stay_within_the_limit(self):
         self.start()

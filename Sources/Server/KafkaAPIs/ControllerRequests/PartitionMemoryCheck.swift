@@ -69,15 +69,15 @@ struct PartitionMemoryCheck {
     /// Returns true if one entry of the request may add `partitions`, and charges them to the memory budgets and to
     /// `quota`. This method serves as the controller's `isWithinQuota` callback.
     mutating func allows(_ partitions: Int, quota: ControllerMutationQuota?) -> Bool {
-        if replicaCounts == nil, budgets.contains(where: { room(in: $0) < partitions }) {
+        if replicaCounts == nil, budgets.contains(where: { freePartitions(in: $0) < partitions }) {
             countReplicas()
         }
-        if let fullest = budgets.min(by: { room(in: $0) < room(in: $1) }),
-            room(in: fullest) < partitions
+        if let fullest = budgets.min(by: { freePartitions(in: $0) < freePartitions(in: $1) }),
+            freePartitions(in: fullest) < partitions
         {
             let message =
                 "Unable to add \(partitions) partition(s), because the memory limit of node "
-                + "\(fullest.nodeID.rawValue) leaves room for \(room(in: fullest)). Request fewer "
+                + "\(fullest.nodeID.rawValue) allows only \(freePartitions(in: fullest)) more. Request fewer "
                 + "partitions, delete unused topics, or raise the memory limit."
             rejections.append(ControllerError(.policyViolation, message))
             return false
@@ -93,7 +93,7 @@ struct PartitionMemoryCheck {
 
     /// Returns the number of partitions that the next entry of the request may add. Until the replicas have been
     /// counted, the result is a lower bound.
-    private func room(in budget: Budget) -> Int {
+    private func freePartitions(in budget: Budget) -> Int {
         let topics = image.topicCount + acceptedTopics + topicsPerEntry
         let existingReplicas = replicaCounts.map { $0[budget.nodeID] ?? 0 } ?? existingPartitions
         var freeBytes = budget.bytes - topics * Self.bytesPerTopic

@@ -207,7 +207,7 @@ extension Partition {
             return nil
         }
         let message =
-            "The broker's memory limit leaves no room for the state of a new producer. Reuse "
+            "The broker's memory limit does not allow the state of a new producer. Reuse "
             + "producers, lower producer.id.expiration.ms, or raise the memory limit."
         context.metrics.network.limitReached(.stateMemory)
         context.node.log.write(
