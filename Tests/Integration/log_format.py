@@ -14,8 +14,14 @@ DEBUG_FORMAT = re.compile(
     r"|\d\.\d+(?:e-?\d+)? seconds"  # a Duration
     r"|=-?\d+\.\d+(?:e-?\d+)?(?: |$)"
 )  # a Double
+# The audit log repeats the parameters of a request as the client wrote them.
+AUDITED_NUMBER = re.compile(r" request\.\w+=-?[\d.e-]+(?= |$)")
 
 
 def offending_lines(lines):
     """Returns the log lines that contain a Swift type name or an unformatted floating-point number."""
-    return [line for line in lines if (match := LOG_LINE.match(line)) and DEBUG_FORMAT.search(match[1])]
+    return [
+        line
+        for line in lines
+        if (match := LOG_LINE.match(line)) and DEBUG_FORMAT.search(AUDITED_NUMBER.sub("", match[1]))
+    ]
