@@ -70,6 +70,10 @@ class Admission(unittest.TestCase):
         self.assertTrue(self.admits(job(), running))
         self.assertFalse(self.admits(job(is_background=True), running))
 
+    def test_background_jobs_use_all_processors_only_while_no_other_job_runs(self):
+        self.assertTrue(self.admits(job(is_background=True), [job(is_background=True)]))
+        self.assertFalse(self.admits(job(is_background=True), [job(is_background=True), job()]))
+
 
 class Results(unittest.TestCase):
     def setUp(self):

@@ -50,8 +50,8 @@ class Job:
 
     # Jobs with the same port range cannot run at the same time, unless they have their own network namespaces.
     port_range = None
-    # A background job computes without waiting, and its result does not depend on timing. It runs at the lowest
-    # scheduling priority, so that it uses only the processor time that the other jobs leave.
+    # A background job computes without waiting, and its result does not depend on timing. It runs at a lower
+    # scheduling priority, so that it mainly uses the processor time that the other jobs leave.
     is_background = False
     # No deferrable job starts after the deadline of the run.
     is_deferrable = False
@@ -70,7 +70,7 @@ class Job:
     def start(self):
         os.makedirs(LOGS, exist_ok=True)
         self.started = time.monotonic()
-        prefix = ["nice", "-n", "19"] * self.is_background + ISOLATION * bool(self.port_range and can_isolate())
+        prefix = ["nice", "-n", "5"] * self.is_background + ISOLATION * bool(self.port_range and can_isolate())
         with open(self.log, "w") as log:
             self.process = subprocess.Popen(
                 prefix + self.command,

@@ -49,7 +49,9 @@ class Utilization:
 def may_start(job, running, has_spare_capacity, is_isolated, processors=PROCESSORS):
     """Decides whether `job` can start in addition to the `running` jobs."""
     if job.is_background:
-        return sum(other.is_background for other in running) < processors
+        # Background jobs that shared the spare time among too many processes would reach their time limits.
+        limit = max(1, processors // 2) if any(not other.is_background for other in running) else processors
+        return sum(other.is_background for other in running) < limit
     foreground = [other for other in running if not other.is_background]
     if job.port_range and not is_isolated and any(other.port_range == job.port_range for other in foreground):
         return False

@@ -89,7 +89,9 @@ def phases(options):
         concurrent += map(Seeds, SEEDS)
     if "counts" in options.stages:
         concurrent.append(Counts(options.binary, "release" if "/release/" in options.binary else "debug"))
-    yield concurrent + process_tests(options)
+    # The process tests start before the background jobs, so that the scheduler limits the number of background jobs.
+    background = [job for job in concurrent if job.is_background]
+    yield [job for job in concurrent if not job.is_background] + process_tests(options) + background
 
 
 def rerun_failures(jobs):

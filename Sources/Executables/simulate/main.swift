@@ -8,7 +8,7 @@ internal import RegistrySimulation
 internal import Simulation
 
 /// The wall-clock timeout in seconds for simulating one seed. It allows for a debug build on a slow machine.
-let secondsMax: UInt32 = 300
+let secondsMax: UInt32 = 900
 
 func writeOutput(_ text: String) {
     do { try StandardStreams.write(SharedBytes(utf8: text)) } catch { HostProcess.exit(1) }
