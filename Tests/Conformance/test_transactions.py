@@ -195,7 +195,7 @@ class Transactions(GroupCase):
         self.assertEqual([row["TransactionState"] for row in listed], ["Ongoing"])
         self.assertEqual([row for row in self.tool("list", "--duration-filter", "3600000")], [])
         self.assertEqual(
-            [row["TransactionalId"] for row in self.tool("list", "--transactional-id-pattern", self.name[:12] + ".*")],
+            [row["TransactionalId"] for row in self.tool("list", "--transactional-id-pattern", self.name[:20] + ".*")],
             [self.name],
         )
         (described,) = self.tool("describe", "--transactional-id", self.name)

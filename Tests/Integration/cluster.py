@@ -98,6 +98,8 @@ class Node:
         self.binary = BINARY
         # A command prefix for starting the server, such as `env NAME=VALUE`.
         self.prefix = []
+        # The port that `metrics` scrapes, if it is not the port of `http.listener`.
+        self.metrics_port = None
         os.makedirs(self.directory, exist_ok=True)
         self.write_config()
 
@@ -168,7 +170,8 @@ class Node:
         return self.process.wait(timeout)
 
     def metrics(self):
-        url = f"http://{self.cluster.host(self.number)}:{self.cluster.http_port(self.number)}/metrics"
+        port = self.metrics_port or self.cluster.http_port(self.number)
+        url = f"http://{self.cluster.host(self.number)}:{port}/metrics"
         with urllib.request.urlopen(url, timeout=5) as response:
             return response.read().decode()
 

@@ -283,7 +283,9 @@ class Faults(LagTestCase):
         )
         self.addCleanup(self.cluster.stop)
         for node in self.cluster.nodes.values():
-            node.write_config(super_users="User:ANONYMOUS")
+            # A node with an authorizer serves the series with names only on its metrics listener.
+            node.metrics_port = self.cluster.http_port(node.number) + 10
+            node.write_config(super_users="User:ANONYMOUS", metrics_listener=f"127.0.0.1:{node.metrics_port}")
         self.cluster.start(TIMEOUT).create_topic("secret", 3)
         self.commit("readers", "secret", [0] * 3)
         run(
