@@ -74,6 +74,40 @@ class DedicatedControllerTest(unittest.TestCase):
         node.wait_ready(60)
 
 
+class DamagedHeaders(DedicatedControllerTest):
+    """A flipped bit in a field without a checksum makes the log of a stale replica look longer than the intact logs."""
+
+    def check_that_an_intact_replica_leads(self, flipped_byte, batches):
+        self.start_cluster(3, **LONG_TIMEOUT)
+        self.tool("topics", "--create", "--topic", "t", "--replica-assignment", "1:2:3")
+        self.tool("configs", "--alter", "--topic", "t", "--add-config", "min.insync.replicas=2")
+        values = [b"%02d" % number for number in range(40)]
+        for value in values:
+            if value == b"10":
+                self.brokers[2].kill()
+                poll_until("a smaller ISR", lambda: len(self.partition()["isr"]) == 2)
+            self.assertEqual(produce(self.address(1), "t", [value]), [None])
+        for node in self.controller, *self.brokers[:2]:
+            node.kill()
+        with open(os.path.join(self.brokers[2].directory, "data", "0", "t-0", f"{0:020}.log"), "r+b") as file:
+            segment = bytearray(file.read())
+            for batch in batches:
+                segment[len(segment) // 10 * batch + flipped_byte] ^= 1
+            file.seek(0)
+            file.write(segment)
+        self.cluster.start(timeout=60)
+        poll_until("the intact replicas in the ISR", lambda: {1, 2} <= set(self.partition()["isr"]))
+        self.assertIn(self.partition()["leader"], (1, 2))
+        read = self.tool("console-consumer", "--topic", "t", "--from-beginning", "--max-messages", "40")
+        self.assertEqual(read.encode().split(), values)
+
+    def test_a_raised_base_offset_in_the_last_batch_does_not_win_the_election(self):
+        self.check_that_an_intact_replica_leads(flipped_byte=5, batches=[9])
+
+    def test_a_raised_leader_epoch_in_two_batches_does_not_win_the_election(self):
+        self.check_that_an_intact_replica_leads(flipped_byte=13, batches=[5, 6])
+
+
 class RestoredSnapshots(DedicatedControllerTest):
     """Broker 1 leads partition t-0. A snapshot has the first 10 of its 100 acknowledged records."""
 

@@ -12,7 +12,7 @@ extension Shard {
         else { return nil }
         let log = partition.logSummary(epochCount: ReplicaLogEnd.epochsMax)
         return ReplicaLogEnd(
-            request: request, endOffset: log.endOffset, highWatermark: partition.highWatermark,
-            epochEnds: log.epochEnds)
+            request: request, endOffset: log.endOffset,
+            highWatermark: min(partition.highWatermark, log.endOffset), epochEnds: log.epochEnds)
     }
 }

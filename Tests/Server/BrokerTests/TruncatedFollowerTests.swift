@@ -20,6 +20,8 @@ struct TruncatedFollowerTests {
         fetcher.sessionID = 7
         #expect(fetcher.nextRequest().topics.count == 1)
         try replica.partition.truncate(divergingEpoch: 0, leaderEnd: 2)
+        // The log is truncated after its committed record has been set aside.
+        replica.loop.run(.milliseconds(1))
         #expect(replica.partition.areAppendsBlocked)
         let held = fetcher.nextRequest()
         #expect(held.topics.isEmpty && held.forgottenTopicsData.count == 1)
@@ -60,7 +62,7 @@ struct TruncatedFollowerTests {
         let fetcher = try #require(replica.shard.fetcherManager.fetchers.values.first)
         let fetchOffsets = { fetcher.nextRequest().topics.flatMap(\.partitions).map(\.fetchOffset) }
         #expect(fetchOffsets() == [4])
-        try replica.partition.truncate(divergingEpoch: 0, leaderEnd: 3)
+        try replica.partition.truncate(to: 3, movingSegmentsTo: nil)
         #expect(fetchOffsets() == (isDurable ? [] : [3]))
         replica.loop.run(.milliseconds(1))
         #expect(fetchOffsets() == [3])

@@ -19,6 +19,9 @@ public struct LogRecoveryReport: Hashable, Sendable {
     public var setAside: [SetAsideEntry] = []
     /// True if recovery removed records because of damage that a power failure cannot explain.
     var hasRemovedCorruptRecords = false
+    /// The first offset after which a verified batch starts at a higher offset that differs in one bit. Either
+    /// compaction left that gap, or a flipped bit has raised the batch's base offset.
+    public var firstSuspiciousGap: Offset?
     /// The number of segments that were removed because they followed a truncation point or an offset gap.
     public var segmentsRemoved = 0
     /// True if recovery found and accepted offset gaps between segments.

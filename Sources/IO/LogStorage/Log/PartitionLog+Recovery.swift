@@ -31,14 +31,14 @@ extension PartitionLog {
             recoveryReport.wasRecovered = true
             let fileSize = try segment.resume(at: from)
             checkedFrom = min(checkedFrom ?? segment.nextOffset, segment.nextOffset)
-            let epochsBefore = epochs
+            let (epochsBefore, gapBefore) = (epochs, recoveryReport.firstSuspiciousGap)
             switch try recover(segment, upTo: fileSize, next: next, history, now: now) {
             case .logContinues: index += 1
             case .logEnds:
                 try removeSegments(after: index)
                 return checkedFrom
             case .fileChanged:
-                epochs = epochsBefore
+                (epochs, recoveryReport.firstSuspiciousGap) = (epochsBefore, gapBefore)
                 segments[index] = Segment(
                     at: segment.baseOffset, in: directory, on: fileSystem, isOnDisk: true,
                     hasTransactionIndex: fileSystem.exists(segment.path(.transactionIndex)),
@@ -120,6 +120,11 @@ extension PartitionLog {
         var (position, expected) = (segment.size, segment.nextOffset)
         let checked = try segment.check(upTo: fileSize, configuration) { header in
             updateEpochCache(of: header)
+            if header.baseOffset > expected,
+                (header.baseOffset.rawValue ^ expected.rawValue).nonzeroBitCount == 1
+            {
+                recoveryReport.firstSuspiciousGap = recoveryReport.firstSuspiciousGap ?? expected
+            }
             beforeLast = last
             last = BatchHeaderRepair.VerifiedBatch(
                 position: position, header: header, expectedOffset: expected)

@@ -1,19 +1,28 @@
 internal import LogStorage
 package import Model
+internal import Replication
 
 extension Partition {
     /// Returns the log end offset, and the end offsets of the latest `epochCount` leader epochs in ascending order.
     ///
     /// An epoch in which this replica led without appending a record is omitted, because such an epoch does not make
     /// the log any more complete.
+    ///
+    /// No checksum covers the base offset and the leader epoch of a batch, so a damaged log can look longer than an
+    /// intact log. The summary therefore ends before a gap that recovery found, and before a future leader epoch.
     package func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
-        var end = log.logEndOffset
+        let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }
+        let limits = [
+            log.gapOffset, log.recoveryReport.firstSuspiciousGap, impossibleEpoch?.startOffset,
+        ]
+        let trustedEnd = limits.compactMap { $0 }.reduce(log.logEndOffset, min)
+        var end = trustedEnd
         for entry in log.epochEntries.reversed() where entry.startOffset < end {
             guard epochEnds.count < epochCount else { break }
             epochEnds.append(OffsetAndEpoch(offset: end, epoch: entry.epoch))
             end = entry.startOffset
         }
-        return (log.logEndOffset, epochEnds.reversed())
+        return (trustedEnd, epochEnds.reversed())
     }
 }
