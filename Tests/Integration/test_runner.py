@@ -87,6 +87,13 @@ class Results(unittest.TestCase):
         stages.report([required, deferrable], 0, skips_fail=True)
         self.assertIn("exhausted:\n  deferrable\n", self.output.getvalue())
 
+    def test_the_deadline_stops_deferrable_seeds_but_does_not_hide_a_failed_seed(self):
+        for result, status in ("ok", "NOT RUN"), ("FAILED", "FAILED"):
+            seeds = jobs.Seeds("1-2", is_deferrable=True)
+            seeds.command = ["sh", "-c", f"echo 'seed 1: {result}'; exec sleep 600"]
+            scheduler.run([seeds], deadline=time.time() + 3)
+            self.assertEqual(seeds.status, status)
+
     def test_a_failed_command_fails_the_run_and_its_output_is_shown(self):
         failing = job(command="echo the cause; exit 3")
         scheduler.run([failing], math.inf)

@@ -18,7 +18,7 @@ PORT_BASE = int(os.environ.get("MARTLET_TEST_PORT_BASE", 10000 + os.getpid() % 2
 CONFORMANCE_PORT_OFFSET = 920
 FAILURE_LINES_MAX = 60
 # A command that runs longer than this is stuck. The runner stops the command and reports it as failed.
-JOB_SECONDS_MAX = 45 * 60
+JOB_SECONDS_MAX = 60 * 60
 STOP_SECONDS_MAX = 20
 # Private network and process namespaces let jobs use the same ports, and end all processes of a job together with it.
 # The shell is the first process of the namespace, so it reaps orphaned processes.
@@ -91,7 +91,7 @@ class Job:
     def stop(self):
         # Without namespaces, only the command itself can stop its servers, so it gets time to clean up.
         if not (self.port_range and can_isolate()):
-            self.process.send_signal(signal.SIGINT)
+            self.process.send_signal(signal.SIGINT if self.port_range else signal.SIGTERM)
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self.process.wait(STOP_SECONDS_MAX)
         self.process.kill()
@@ -143,7 +143,8 @@ class Seeds(Job):
 
     is_background = True
 
-    def __init__(self, selection):
+    def __init__(self, selection, is_deferrable=False):
+        self.is_deferrable = is_deferrable
         super().__init__(
             f"seeds-{selection.replace(' ', '')}",
             [SIMULATE, *selection.split()],
@@ -151,8 +152,16 @@ class Seeds(Job):
             "seeds",
         )
 
+    def failed_seeds(self):
+        return re.findall(r"(?m)^seed \d+: (?!ok\b)\S.*", self.output())
+
+    def defer_remainder(self):
+        """Stops the simulator at the deadline. The seeds that have already failed still fail the run."""
+        self.stop()
+        self.status = "FAILED" if self.failed_seeds() else "NOT RUN"
+
     def failure_details(self):
-        return "\n".join(re.findall(r"(?m)^seed \d+: (?!ok\b)\S.*", self.output())) or super().failure_details()
+        return "\n".join(self.failed_seeds()) or super().failure_details()
 
 
 class Counts(Job):

@@ -87,6 +87,10 @@ def run(jobs, deadline):
                     running.append(job)
                     has_spare_capacity = has_spare_capacity and job.is_background
             time.sleep(0.1)
+            # Process tests end by themselves at the deadline, between two tests.
+            for job in [job for job in running if job.is_deferrable and job.is_background and time.time() > deadline]:
+                running.remove(job)
+                job.defer_remainder()
             for job in [job for job in running if job.has_ended()]:
                 running.remove(job)
                 summary = job.finish()

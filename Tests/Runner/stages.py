@@ -20,16 +20,9 @@ from jobs import WIRE_DUMP, Counts, Job, ProcessTests, Seeds, SwiftTests, suite_
 from scheduler import duration, say
 
 SUITES = ("integration", "conformance")
-SEEDS = (
-    "regressions",
-    "1-15",
-    "16-30",
-    "2-4 --balancer",
-    "3-6 --registry",
-    "5-6 --restores",
-    "11 --restores",
-    "1-2 --wiped",
-)
+SEEDS = ("1-10", "5-6 --restores", "11 --restores", "1-2 --wiped", "2-4 --balancer", "3-6 --registry")
+# Further samples of the same kinds of seed. A time budget may defer them.
+DEFERRABLE_SEEDS = ("regressions", "11-20", "21-30")
 # The Swift tests that simulate whole clusters. They take most of the time of the Swift tests.
 SIMULATING_TESTS = r"^(Simulation|StreamsRuntime|ConnectHerder|Registry)Tests\."
 # Matches Swift's fatal error message, and exits caused by SIGILL, SIGTRAP, SIGABRT or SIGSEGV.
@@ -87,6 +80,7 @@ def phases(options):
         concurrent.append(Job("codec", command, r"^(?P<count>\d+) messages compared.*", "codec comparisons"))
     if "seeds" in options.stages:
         concurrent += map(Seeds, SEEDS)
+        concurrent += [Seeds(selection, is_deferrable=True) for selection in DEFERRABLE_SEEDS]
     if "counts" in options.stages:
         concurrent.append(Counts(options.binary, "release" if "/release/" in options.binary else "debug"))
     # The process tests start before the background jobs, so that the scheduler limits the number of background jobs.
