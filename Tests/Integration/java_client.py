@@ -1,18 +1,20 @@
 """Compiles and starts programs that use Kafka's Java client.
 
-`make java` installs the jars into the Python virtual environment. Programs are compiled once per test run.
+`make java` installs the jars into the Python virtual environment. The compiled programs are kept in .build/java.
 """
 
-import atexit
+import fcntl
 import functools
 import glob
+import hashlib
 import os
+import pathlib
 import shutil
 import subprocess
 import sys
-import tempfile
 
 JARS = os.path.join(sys.prefix, "java")
+CACHE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".build", "java")
 
 
 def missing_prerequisite():
@@ -26,22 +28,20 @@ def missing_prerequisite():
 
 @functools.cache
 def classes(folder):
-    directory = tempfile.mkdtemp(prefix="martlet-java-")
-    atexit.register(shutil.rmtree, directory, ignore_errors=True)
-    subprocess.run(
-        [
-            "javac",
-            "-Xlint:all",
-            "-Werror",
-            "-cp",
-            os.path.join(JARS, "*"),
-            "-d",
-            directory,
-            *glob.glob(os.path.join(folder, "*.java")),
-        ],
-        check=True,
-        timeout=120,
-    )
+    """Compiles the programs in `folder` unless another test process has done so, and returns their directory."""
+    sources = sorted(glob.glob(os.path.join(folder, "*.java")))
+    digest = hashlib.sha256(" ".join(sorted(os.listdir(JARS))).encode())
+    for source in sources:
+        digest.update(pathlib.Path(source).read_bytes())
+    directory = os.path.join(CACHE, digest.hexdigest())
+    os.makedirs(directory, exist_ok=True)
+    with open(f"{directory}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        marker = pathlib.Path(directory, "compiled")
+        if not marker.exists():
+            compiler = ["javac", "-Xlint:all", "-Werror", "-cp", os.path.join(JARS, "*"), "-d", directory]
+            subprocess.run([*compiler, *sources], check=True, timeout=300)
+            marker.touch()
     return directory
 
 
