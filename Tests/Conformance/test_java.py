@@ -73,8 +73,9 @@ class Java(Programs, unittest.TestCase):
 
     def test_kafka_java_classes_read_log_segments_in_every_compression_codec(self):
         # Cover batches as the producer compressed them and batches that the broker recompressed.
+        # The records have timestamps in 1970, so the default retention would delete them.
         kept = {
-            self.topic(1, f"-{codec}", compression_type=codec): codec
+            self.topic(1, f"-{codec}", compression_type=codec, retention_ms=-1): codec
             for codec in ["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]
         }
         self.run_java("Codecs", self.cluster.bootstrap, *kept)

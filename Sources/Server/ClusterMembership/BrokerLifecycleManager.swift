@@ -342,6 +342,8 @@ package final class BrokerLifecycleManager {
         request.currentMetadataOffset = appliedOffset().rawValue
         request.wantShutDown = isShuttingDown
         request.wantFence = wantsFence
+        // The controller can elect new leaders before its response arrives, so the lease must end first.
+        if request.wantFence { lease.revoke() }
         request.offlineLogDirs = offlineDirectories.filter { $0 != .lost }.map(\.uuid)
         sentCordonedDirectories = currentCordonedDirectories
         request.cordonedLogDirs = sentCordonedDirectories?.map(\.uuid)
