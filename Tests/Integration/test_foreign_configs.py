@@ -19,7 +19,8 @@ class ForeignConfigs(NodeCase):
         """Restarts the node with `records` in its metadata log, and with one record in the topic `t`."""
         self.cluster.start(60)
         self.connect()
-        self.client.create_topic("t")
+        # The record has a timestamp in 1970, so the default retention could delete it before the restart.
+        self.client.create_topic("t", **{"retention.ms": "-1"})
         self.produce()
         # The checkpoint of a clean shutdown shows that Martlet was the last to use the directory.
         self.node.terminate()
