@@ -14,7 +14,10 @@ struct LeaderFailureTests {
             order: [Int]
         )
     {
-        let fixture = ScenarioFixture(UInt64(200 + order[0] * 10 + order[1]))
+        // The node that lost power leads only after it has waited for the log of the isolated node (decision 0138).
+        var plan = ClusterSpec.combined(3)
+        plan.settings += ["election.log.comparison.timeout.ms=1000"]
+        let fixture = ScenarioFixture(UInt64(200 + order[0] * 10 + order[1]), plan)
         for turn in 0..<3 {
             let (paused, crashed, cutOff) = (
                 fixture.cluster[order[turn]], fixture.cluster[order[(turn + 1) % 3]],
