@@ -43,7 +43,10 @@ struct LeaderFailureTests {
     func `an ELR member takes over when the last ISR member loses its log tail`(seed: UInt64)
         throws
     {
-        let fixture = ScenarioFixture(220 + seed, .separate(controllers: 3, brokers: 3))
+        // The ELR member was killed, so it leads only after it has waited for the log of the last ISR member.
+        var plan = ClusterSpec.separate(controllers: 3, brokers: 3)
+        plan.settings += ["election.log.comparison.timeout.ms=1000"]
+        let fixture = ScenarioFixture(220 + seed, plan)
         let last = try fixture.leader()
         let others = fixture.cluster.nodes.filter { $0.role.isBroker && $0 !== last }
         for other in others { other.kill() }

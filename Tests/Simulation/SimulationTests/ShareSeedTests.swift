@@ -28,7 +28,8 @@ struct ShareSeedTests {
     func `a share group simulation violates no invariant when a broker fails during a state write`(
         victim: ShareGroupScenario.FaultTarget
     ) {
-        let run = ShareGroupScenario(seed: 11, victim)
+        // The seed must place a partition and its state on different brokers, or else no broker sends the request.
+        let run = ShareGroupScenario(seed: 13, victim)
         run.execute()
         run.cluster.expectNoViolation()
         #expect(run.stateWriteFaultCount > 1)
