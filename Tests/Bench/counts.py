@@ -57,6 +57,7 @@ class Allocations:
     """Counts a node's allocations by preloading counted.c."""
 
     windows = 15
+    summarize = staticmethod(statistics.median)
 
     def __init__(self, directory):
         self.binary = BINARY
@@ -76,7 +77,9 @@ class Allocations:
 class Instructions:
     """Counts a node's instructions by running it under callgrind, which dumps its counters on request."""
 
-    windows = 3
+    windows = 5
+    # Periodic work that happens to fall into a window can only raise that window's count.
+    summarize = staticmethod(min)
 
     def __init__(self, directory):
         # Valgrind does not understand Swift's debugging information.
@@ -132,7 +135,7 @@ def count(counter):
                     connections[turn % 2].ask(request)
 
             send(BEFORE)
-            found[name] = statistics.median(counter.window(lambda: send(EACH)) for _ in range(counter.windows)) / EACH
+            found[name] = counter.summarize(counter.window(lambda: send(EACH)) for _ in range(counter.windows)) / EACH
     return found
 
 

@@ -82,7 +82,8 @@ def phases(options):
         concurrent += map(Seeds, SEEDS)
         concurrent += [Seeds(selection, is_deferrable=True) for selection in DEFERRABLE_SEEDS]
     if "counts" in options.stages:
-        concurrent.append(Counts(options.binary, "release" if "/release/" in options.binary else "debug"))
+        # On a busy machine, the requests take longer, and the node's timers add more instructions to each count.
+        yield [Counts(options.binary, "release" if "/release/" in options.binary else "debug")]
     # The process tests start before the background jobs, so that the scheduler limits the number of background jobs.
     background = [job for job in concurrent if job.is_background]
     yield [job for job in concurrent if not job.is_background] + process_tests(options) + background
