@@ -30,6 +30,7 @@ PACKAGES = $(LIBRARIES) tzdata openssl kcat python3 python3-venv librdkafka-dev 
 	chromium-driver chromium-headless-shell prometheus
 PYTHON := .venv/bin/python
 DOCKER_VENV := $(BUILD)/docker-venv
+DOCS_VENV := $(BUILD)/docs-venv
 # The jars of Kafka's Java client and its dependencies, taken from the wheel in Tests/java-client.txt.
 JARS := kafka-clients-8.3.2-ccs lz4-java-1.12.0 slf4j-api-2.0.18 snappy-java-1.1.10.8 zstd-jni-1.5.7-15
 # The jars of Confluent's Protobuf library and its dependencies, from the same wheel.
@@ -53,7 +54,7 @@ BIOME := $(BUILD)/biome/bin/biome
 .PHONY: deps packages python java build debug-build test test-extended test-all unit seeds tested-binary integration \
 	conformance processes simulate simulate-soak simulate-mutants fuzz lint format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help \
-	seaweedfs helm console-screenshots
+	seaweedfs helm console-screenshots docs release-check
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
@@ -221,16 +222,16 @@ fuzz: tested-binary python ## fuzz real nodes and a Connect worker for MINUTES=2
 	  $(if $(REPEATS),--repeats-max $(REPEATS)) $(if $(KIND),--kind $(KIND))
 
 lint: debug-build python $(ACTIONLINT) $(BIOME) ## check the Swift, Python and JavaScript code and the workflow files, and run the architecture tests
-	$(PYTHON) -m ruff check --quiet Tests
-	$(PYTHON) -m ruff format --quiet --check Tests
+	$(PYTHON) -m ruff check --quiet Tests docs/site
+	$(PYTHON) -m ruff format --quiet --check Tests docs/site
 	$(BIOME) check --error-on-warnings
 	swift format lint --strict --parallel --recursive Package.swift Sources Tests docs/examples/streams
 	$(ACTIONLINT) .github/workflows/*.yml
 	@$(STAGES) unit --filter ArchitectureTests
 
 format: python $(BIOME) ## format the Swift, Python and JavaScript code
-	$(PYTHON) -m ruff check --quiet --select I --fix Tests
-	$(PYTHON) -m ruff format --quiet Tests
+	$(PYTHON) -m ruff check --quiet --select I --fix Tests docs/site
+	$(PYTHON) -m ruff format --quiet Tests docs/site
 	$(BIOME) format --write
 	swift format --in-place --parallel --recursive Package.swift Sources Tests docs/examples/streams
 
@@ -333,6 +334,19 @@ docker-test: packages $(DOCKER_VENV)/.installed ## test the image on a container
 	@docker info >/dev/null 2>&1 || { echo "No container engine is running. Start Docker first." >&2; exit 1; }
 	$(MAKE) docker-image IMAGE=martlet-test
 	MARTLET_IMAGE=martlet-test BASE_IMAGE=$(BASE_IMAGE) Tests/Docker/run $(DOCKER_VENV)/bin/python $(TESTS)
+
+$(DOCS_VENV)/.installed: docs/site/requirements.txt
+	@python3 -m venv --clear $(@D)
+	@$(@D)/bin/pip install --quiet --disable-pip-version-check -r $<
+	@touch $@
+
+docs: $(DOCS_VENV)/.installed ## build the searchable documentation site in .build/site; SOURCE_URL=url links to the source files
+	MARTLET_SOURCE_URL='$(SOURCE_URL)' $(DOCS_VENV)/bin/sphinx-build --quiet --fail-on-warning --fresh-env \
+	  --conf-dir docs/site --doctree-dir $(BUILD)/site-cache . $(BUILD)/site
+	@echo "The site starts at $(BUILD)/site/index.html."
+
+release-check: ## run all kinds of tests on the release profile, which takes hours; PARTS=names, STATUS=1, KAFKA_HOME=…
+	@KAFKA_HOME='$(KAFKA_HOME)' python3 Tests/Runner/release_check.py $(PARTS) $(if $(STATUS),--status)
 
 clean: ## remove the build products and the Python environment
 	rm -rf $(BUILD) .venv

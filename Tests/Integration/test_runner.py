@@ -5,6 +5,7 @@ import glob
 import io
 import math
 import os
+import pathlib
 import sys
 import tempfile
 import time
@@ -16,6 +17,7 @@ sys.path.append(os.path.join(ROOT, "Tests", "Runner"))
 
 import jobs
 import priorities
+import release_check
 import scheduler
 import stages
 
@@ -109,6 +111,46 @@ class Results(unittest.TestCase):
         skipping = job(status="ok", skipped=["test_a: a server is not installed"])
         self.assertEqual(stages.report([skipping], 0, skips_fail=False), 0)
         self.assertEqual(stages.report([skipping], 0, skips_fail=True), 1)
+
+
+class ReleaseCheck(unittest.TestCase):
+    def setUp(self):
+        self.directory = self.enterContext(tempfile.TemporaryDirectory())
+        self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+
+    def part(self, name, status=0, **options):
+        script = f"echo {name} >> {self.directory}/started; echo summary of {name}; exit {status}"
+        return release_check.Part(name, ["sh", "-c", script], **options)
+
+    def check(self, parts, selected=None, tree="first tree"):
+        """Returns the table of results, and the names of the parts that this run started."""
+        started = pathlib.Path(self.directory, "started")
+        started.write_text("")
+        results = release_check.Results(self.directory, tree)
+        release_check.check(parts, selected or [part.name for part in parts], results)
+        return results.table(parts), started.read_text().split()
+
+    def test_a_second_run_on_the_same_tree_repeats_only_the_parts_that_did_not_pass(self):
+        parts = [self.part("build"), self.part("broken", status=1), self.part("good")]
+        table, started = self.check(parts)
+        self.assertEqual(started, ["build", "broken", "good"])
+        self.assertRegex(table, r"\| broken \| FAILED \|.*\| summary of broken \|")
+        self.assertEqual(self.check(parts)[1], ["broken"])
+
+    def test_a_change_of_the_source_tree_discards_all_results(self):
+        parts = [self.part("build"), self.part("good")]
+        self.check(parts)
+        self.assertEqual(self.check(parts, tree="second tree")[1], ["build", "good"])
+
+    def test_the_table_shows_unselected_and_impossible_parts_as_not_run(self):
+        parts = [self.part("build"), self.part("unselected"), self.part("impossible", obstacle=lambda: "needs root")]
+        table, started = self.check(parts, selected=["impossible"])
+        self.assertEqual(started, ["build"])
+        self.assertIn("| unselected | not run |", table)
+        self.assertIn("| impossible | not run |  | needs root |", table)
+
+    def test_no_part_runs_after_the_build_has_failed(self):
+        self.assertEqual(self.check([self.part("build", status=1), self.part("good")])[1], ["build"])
 
 
 if __name__ == "__main__":
