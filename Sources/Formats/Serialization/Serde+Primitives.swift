@@ -1,5 +1,5 @@
 extension Serde where Value == String {
-    /// UTF-8 text. As in Kafka, the deserializer replaces invalid sequences with U+FFFD.
+    /// A serde for UTF-8 text. As in Kafka, the deserializer replaces invalid sequences with U+FFFD.
     public static var string: Serde {
         Serde(
             serialize: { value, _ in Array(value.utf8) },
@@ -8,41 +8,41 @@ extension Serde where Value == String {
 }
 
 extension Serde where Value == [UInt8] {
-    /// The bytes unchanged.
+    /// A serde that passes the bytes through unchanged.
     public static var bytes: Serde {
         Serde(serialize: { value, _ in value }, deserialize: { bytes, _ in bytes })
     }
 }
 
 extension Serde where Value == Int16 {
-    /// Two bytes in big-endian order, like Kafka's `Serdes.Short()`.
+    /// A serde that writes two bytes in big-endian order, like Kafka's `Serdes.Short()`.
     public static var int16: Serde { .fixedWidth(toBits: { $0 }, fromBits: { $0 }) }
 }
 
 extension Serde where Value == Int32 {
-    /// Four bytes in big-endian order, like Kafka's `Serdes.Integer()`.
+    /// A serde that writes four bytes in big-endian order, like Kafka's `Serdes.Integer()`.
     public static var int32: Serde { .fixedWidth(toBits: { $0 }, fromBits: { $0 }) }
 }
 
 extension Serde where Value == Int64 {
-    /// Eight bytes in big-endian order, like Kafka's `Serdes.Long()`.
+    /// A serde that writes eight bytes in big-endian order, like Kafka's `Serdes.Long()`.
     public static var int64: Serde { .fixedWidth(toBits: { $0 }, fromBits: { $0 }) }
 }
 
 extension Serde where Value == Int {
-    /// Eight bytes in big-endian order, like Kafka's `Serdes.Long()`.
+    /// A serde that writes eight bytes in big-endian order, like Kafka's `Serdes.Long()`.
     public static var int: Serde { .fixedWidth(toBits: { $0 }, fromBits: { $0 }) }
 }
 
 extension Serde where Value == Float {
-    /// The four bytes of the IEEE 754 representation in big-endian order.
+    /// A serde that writes the four bytes of the IEEE 754 representation in big-endian order.
     public static var float: Serde {
         .fixedWidth(toBits: { $0.bitPattern }, fromBits: { Float(bitPattern: $0) })
     }
 }
 
 extension Serde where Value == Double {
-    /// The eight bytes of the IEEE 754 representation in big-endian order. As in Kafka, every NaN has the same bytes.
+    /// A serde that writes the IEEE 754 representation in big-endian order. As in Kafka, all NaNs have the same bytes.
     public static var double: Serde {
         .fixedWidth(
             toBits: { ($0.isNaN ? .nan : $0).bitPattern }, fromBits: { Double(bitPattern: $0) })
@@ -50,7 +50,7 @@ extension Serde where Value == Double {
 }
 
 extension Serde where Value == Bool {
-    /// One byte, which is 1 for true and 0 for false.
+    /// A serde that writes one byte, which is 1 for true and 0 for false.
     public static var bool: Serde {
         Serde(
             serialize: { value, _ in [value ? 1 : 0] },
@@ -105,37 +105,46 @@ extension FixedWidthInteger {
 }
 
 extension String: DefaultSerdeProviding {
+    /// The default serde, ``Serde/string``.
     public static var serde: Serde<String> { .string }
 }
 
 extension [UInt8]: DefaultSerdeProviding {
+    /// The default serde, ``Serde/bytes``.
     public static var serde: Serde<[UInt8]> { .bytes }
 }
 
 extension Int16: DefaultSerdeProviding {
+    /// The default serde, ``Serde/int16``.
     public static var serde: Serde<Int16> { .int16 }
 }
 
 extension Int32: DefaultSerdeProviding {
+    /// The default serde, ``Serde/int32``.
     public static var serde: Serde<Int32> { .int32 }
 }
 
 extension Int64: DefaultSerdeProviding {
+    /// The default serde, ``Serde/int64``.
     public static var serde: Serde<Int64> { .int64 }
 }
 
 extension Int: DefaultSerdeProviding {
+    /// The default serde, ``Serde/int``.
     public static var serde: Serde<Int> { .int }
 }
 
 extension Float: DefaultSerdeProviding {
+    /// The default serde, ``Serde/float``.
     public static var serde: Serde<Float> { .float }
 }
 
 extension Double: DefaultSerdeProviding {
+    /// The default serde, ``Serde/double``.
     public static var serde: Serde<Double> { .double }
 }
 
 extension Bool: DefaultSerdeProviding {
+    /// The default serde, ``Serde/bool``.
     public static var serde: Serde<Bool> { .bool }
 }

@@ -13,7 +13,7 @@ public struct Serde<Value>: Sendable {
     let serializer: @Sendable (Value, SerializationContext) throws -> [UInt8]
     @usableFromInline
     let deserializer: @Sendable ([UInt8], SerializationContext) throws -> Value
-    /// The size in bytes of every value, if Kafka's list serde omits the lengths of such elements.
+    /// The serialized size in bytes if it is the same for all values. The list serde then omits element lengths.
     var fixedSize: Int?
     /// The number of trailing bytes of a key that a Streams sink excludes from partitioning, such as a window.
     package var unpartitionedSuffix = 0
@@ -44,7 +44,7 @@ public struct Serde<Value>: Sendable {
     }
 }
 
-/// The record that a key or value belongs to. A schema registry's serde uses it to select the subject.
+/// The topic and headers of the record that a serde is handling. Schema registry serdes select the subject by topic.
 public struct SerializationContext: Hashable, Sendable {
     /// The topic that the record is written to or was read from.
     public var topic: String
@@ -53,6 +53,7 @@ public struct SerializationContext: Hashable, Sendable {
     /// The record's headers.
     public var headers: [RecordHeader]
 
+    /// Creates the context for the key or the value of a record in `topic`.
     public init(topic: String, isKey: Bool, headers: [RecordHeader] = []) {
         self.topic = topic
         self.isKey = isKey
@@ -62,20 +63,24 @@ public struct SerializationContext: Hashable, Sendable {
 
 /// A key and a value that an application attaches to a record (KIP-82). Keys may repeat.
 public struct RecordHeader: Hashable, Sendable {
+    /// The name of the header.
     public var key: String
     /// The value, or nil for a null value.
     public var value: [UInt8]?
 
+    /// Creates a record header.
     public init(key: String, value: [UInt8]?) {
         self.key = key
         self.value = value
     }
 }
 
-/// A value that a built-in serde cannot serialize, or bytes that it cannot deserialize.
+/// The error that a built-in serde throws if it cannot serialize a value or deserialize bytes.
 public struct SerializationError: Error, Hashable, Sendable, CustomStringConvertible {
+    /// The reason why the serde failed.
     public let description: String
 
+    /// Creates an error with the reason why a serde failed.
     public init(_ description: String) { self.description = description }
 }
 
@@ -87,5 +92,6 @@ public struct SerializationError: Error, Hashable, Sendable, CustomStringConvert
 /// }
 /// ```
 public protocol DefaultSerdeProviding {
+    /// The serde that an API uses for this type if the caller passes none.
     static var serde: Serde<Self> { get }
 }

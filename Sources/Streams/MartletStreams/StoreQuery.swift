@@ -4,6 +4,7 @@ public import StreamsState
 
 /// A kind of store that interactive queries can read.
 public protocol QueryableStore: SendableMetatype {
+    /// The type of the store's keys.
     associatedtype Key
 }
 
@@ -31,6 +32,7 @@ extension StreamsApplication {
     }
 
     /// Returns the handle for querying the store of a definition.
+    /// - Throws: `QueryError` of the kind `unknownStore`.
     public func store<Store>(
         _ definition: StoreDefinition<Store>, options: QueryOptions = QueryOptions()
     )
@@ -46,11 +48,11 @@ extension StreamsApplication {
 /// The handle for reading the local partitions of one store. It stays valid across rebalances.
 ///
 /// A query runs on the thread of its task, between two records. Under exactly-once, it sees only committed state.
-/// All methods throw `QueryError`, `StateStoreError`, `CancellationError` or the error of a serde.
 public struct StoreQuery<Store: QueryableStore>: Sendable {
     let application: StreamsApplication
     let name: String
     let subtopology: Subtopology
+    /// The staleness limits and the timeout of this handle's queries.
     public var options: QueryOptions
     /// The function from a key and a partition count to the key's partition. Set it if the producer of the store's
     /// input does not use the default partitioner.
@@ -58,7 +60,9 @@ public struct StoreQuery<Store: QueryableStore>: Sendable {
 
     private var isGlobal: Bool { subtopology.id < 0 }
 
-    /// Returns the partition of a key, and the instances that have it. A global store has the partition -1 everywhere.
+    /// Returns the partition of a key, and the instances that host the partition. For a global store, the partition is
+    /// -1.
+    /// - Throws: `QueryError` if the partitions are not known yet, or the error of the key serde.
     public func locate(_ key: Store.Key) throws -> KeyLocation {
         if isGlobal {
             return KeyLocation(partition: -1, activeHost: application.localHost, standbyHosts: [])
@@ -69,6 +73,7 @@ public struct StoreQuery<Store: QueryableStore>: Sendable {
     }
 
     /// Runs `body` with one partition of the store. The store is read-only, and processing waits until `body` returns.
+    /// - Throws: `QueryError`, `StateStoreError`, `CancellationError`, or the error of a serde or of `body`.
     public func read<Value>(partition: Int32, _ body: @escaping @Sendable (Store) throws -> Value)
         async throws
         -> QueryResult<Value>
@@ -82,7 +87,8 @@ public struct StoreQuery<Store: QueryableStore>: Sendable {
         }
     }
 
-    /// Runs `body` with the partition of `key`.
+    /// Runs `body` with the partition of the store that contains `key`.
+    /// - Throws: `QueryError`, `StateStoreError`, `CancellationError`, or the error of a serde or of `body`.
     public func read<Value>(
         partitionOf key: Store.Key, _ body: @escaping @Sendable (Store) throws -> Value
     )
@@ -92,6 +98,7 @@ public struct StoreQuery<Store: QueryableStore>: Sendable {
     }
 
     /// Runs `body` with each local partition, in order. Standby partitions are omitted unless stale reads are allowed.
+    /// - Throws: `QueryError`, `StateStoreError`, `CancellationError`, or the error of a serde or of `body`.
     public func readAll<Value>(_ body: @escaping @Sendable (Store) throws -> Value) async throws
         -> [QueryResult<Value>]
     {
@@ -119,12 +126,14 @@ public struct StoreQuery<Store: QueryableStore>: Sendable {
 
 extension StoreQuery {
     /// Returns the value of a key.
+    /// - Throws: `QueryError`, `StateStoreError`, `CancellationError`, or the error of a serde.
     public func get<Key: Sendable, Value: Sendable>(_ key: Key) async throws -> QueryResult<Value?>
     where Store == KeyValueStore<Key, Value> {
         try await read(partitionOf: key) { try $0.get(key) }
     }
 
-    /// Returns at most `limit` entries per local partition, from `lower` through `upper`. A bound that is nil is open.
+    /// Returns at most `limit` entries per local partition, from `lower` through `upper`. A nil bound is unlimited.
+    /// - Throws: `QueryError`, `StateStoreError`, `CancellationError`, or the error of a serde.
     public func range<Key: Sendable, Value: Sendable>(
         from lower: Key? = nil, through upper: Key? = nil, reversed: Bool = false,
         limit: Int = 10_000
@@ -136,6 +145,7 @@ extension StoreQuery {
     }
 
     /// Returns at most `limit` windows of a key that start within `starts`, in milliseconds since the Unix epoch.
+    /// - Throws: `QueryError`, `StateStoreError`, `CancellationError`, or the error of a serde.
     public func fetch<Key: Sendable, Value: Sendable>(
         _ key: Key, starts: ClosedRange<Int64> = 0...Int64.max, limit: Int = 10_000
     ) async throws -> QueryResult<[StoreEntry<Windowed<Key>, Value>]>
@@ -147,6 +157,7 @@ extension StoreQuery {
     }
 
     /// Returns at most `limit` windows per local partition, for a range of keys and start times.
+    /// - Throws: `QueryError`, `StateStoreError`, `CancellationError`, or the error of a serde.
     public func fetchAll<Key: Sendable, Value: Sendable>(
         fromKey lower: Key? = nil, throughKey upper: Key? = nil,
         starts: ClosedRange<Int64> = 0...Int64.max,
@@ -163,6 +174,7 @@ extension StoreQuery {
     }
 
     /// Returns at most `limit` sessions of a key that end at or after `earliestEnd` and start by `latestStart`.
+    /// - Throws: `QueryError`, `StateStoreError`, `CancellationError`, or the error of a serde.
     public func findSessions<Key: Sendable, Value: Sendable>(
         _ key: Key, earliestEnd: Int64 = 0, latestStart: Int64 = .max, limit: Int = 10_000
     ) async throws -> QueryResult<[StoreEntry<Windowed<Key>, Value>]>
@@ -174,6 +186,7 @@ extension StoreQuery {
     }
 
     /// Returns at most `limit` sessions per local partition, for a range of keys and end times.
+    /// - Throws: `QueryError`, `StateStoreError`, `CancellationError`, or the error of a serde.
     public func findAllSessions<Key: Sendable, Value: Sendable>(
         fromKey lower: Key? = nil, throughKey upper: Key? = nil,
         ends: ClosedRange<Int64> = 0...Int64.max,
@@ -186,7 +199,8 @@ extension StoreQuery {
         }
     }
 
-    /// Returns the version of a key that was valid at `timestamp`, by default the latest one (KIP-960).
+    /// Returns the version of a key that was valid at `timestamp`, or the latest version by default (KIP-960).
+    /// - Throws: `QueryError`, `StateStoreError`, `CancellationError`, or the error of a serde.
     public func get<Key: Sendable, Value: Sendable>(_ key: Key, asOf timestamp: Int64 = .max)
         async throws
         -> QueryResult<VersionedRecord<Value>?> where Store == VersionedStore<Key, Value>
@@ -195,6 +209,7 @@ extension StoreQuery {
     }
 
     /// Returns at most `limit` versions of a key that were valid during `times` (KIP-968).
+    /// - Throws: `QueryError`, `StateStoreError`, `CancellationError`, or the error of a serde.
     public func versions<Key: Sendable, Value: Sendable>(
         of key: Key, during times: ClosedRange<Int64> = 0...Int64.max, limit: Int = 10_000
     ) async throws -> QueryResult<[VersionedRecord<Value>]>

@@ -102,6 +102,7 @@ public final class StreamsApplication: Sendable {
 
     /// Calls ``shutDown(_:)`` when the process receives SIGTERM or SIGINT. It replaces the process's handlers of these
     /// signals, so call it at most once, and only if no service framework handles them.
+    /// - Throws: A system error if the signal handlers cannot be installed.
     public func shutDownOnSignals(_ options: CloseOptions = CloseOptions()) throws {
         try Signals.watch([.terminate, .interrupt]) { [weak self] _ in self?.shutDown(options) }
     }
@@ -117,7 +118,7 @@ public final class StreamsApplication: Sendable {
     /// Suspends processing and punctuation (KIP-834). Commits, restoration and queries continue.
     public func pause() { setPaused(true) }
 
-    /// Continues after ``pause()``.
+    /// Resumes processing and punctuation after ``pause()``.
     public func resume() { setPaused(false) }
 
     private func setPaused(_ isPaused: Bool) {
@@ -165,8 +166,8 @@ public final class StreamsApplication: Sendable {
         return instance
     }
 
-    /// Runs `body` on the control loop. It must either throw, or call its completion exactly once. If `isCancellable`
-    /// is true, cancellation ends the wait, but not the operation.
+    /// Runs `body` on the control loop. `body` must either throw, or call its completion exactly once. If
+    /// `isCancellable` is true, cancellation ends the wait, but not the operation.
     func onControlLoop<Value: Sendable>(
         isCancellable: Bool = true,
         _ body:

@@ -119,7 +119,7 @@ extension StreamsConfiguration {
 }
 
 extension ClientProperty {
-    /// Returns the choice that the value names. The package of a Java class name is ignored.
+    /// Returns the option that matches the property's value. The package of a Java class name is ignored.
     fileprivate func choice<Value>(_ choices: KeyValuePairs<String, Value>) throws(ClientSetupError)
         -> Value
     {

@@ -24,12 +24,13 @@ public struct StreamsConfiguration: Sendable {
     public var processing: ProcessingOptions
     /// The guarantee, threads, state directory, memory limits and listeners.
     public var runtime = RuntimeOptions()
-    /// The receiver of log messages, which any thread can call. By default, warnings and errors go to standard error.
+    /// The log handler, which any thread can call. By default, warnings and errors go to standard error.
     public var log: @Sendable (StreamsLogLevel, String) -> Void = { level, message in
         if level != .info { HostProcess.writeError("\(level): \(message)\n") }
     }
     var warnings: [String] = []
 
+    /// Creates a configuration with default settings. Each bootstrap server has the form `host:port`.
     public init(applicationID: String, bootstrapServers: [String]) {
         kafka = KafkaConfiguration(bootstrapServers: bootstrapServers)
         processing = ProcessingOptions(applicationID: applicationID)

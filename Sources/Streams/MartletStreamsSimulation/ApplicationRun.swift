@@ -5,7 +5,8 @@ internal import Simulation
 internal import StreamsCore
 internal import StreamsRuntime
 
-/// One run of a `TopologySimulation`: input and faults, recovery, and reading the output.
+/// One run of a `TopologySimulation`. It produces input while it injects faults, waits for recovery, and reads the
+/// output.
 final class ApplicationRun: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
@@ -173,7 +174,7 @@ final class ApplicationRun: @unchecked Sendable {
     private func crash(_ instance: SimulatedInstance, losesDisk: Bool) {
         record("\(instance.name) is killed" + (losesDisk ? " and loses its disk" : ""))
         instance.kill(losesDisk: losesDisk)
-        // Most restarts are quick. After the others, the session has expired.
+        // Most instances restart quickly. One restart in four can take long enough for the session to expire.
         let limit = cluster.randomInt(0...3) == 0 ? Self.sessionTimeout * 2 : .milliseconds(500)
         time.schedule(after: randomDelay(upTo: limit)) { instance.start() }
     }
@@ -197,7 +198,7 @@ final class ApplicationRun: @unchecked Sendable {
             try check()
             guard time.now < deadline else { throw failure(problem) }
             time.advance(.milliseconds(300))
-            // An instance whose shutdown was slow has missed its restart.
+            // Start any instance that was still shutting down when its scheduled restart was due.
             for instance in instances where instance.failure == nil { instance.start() }
         }
     }

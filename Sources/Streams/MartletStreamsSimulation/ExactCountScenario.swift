@@ -13,7 +13,7 @@ package struct ExactCountScenario {
     package private(set) var violation: String?
     package private(set) var log: [String] = []
 
-    /// Runs a seed, which also chooses standbys and the kind of store.
+    /// Runs the scenario. The seed also determines the number of standbys and whether the store is persistent.
     package init(seed: UInt64) {
         do {
             var simulation = TopologySimulation(

@@ -48,7 +48,7 @@ final class TopicClient: @unchecked Sendable {
         return try result.get()
     }
 
-    /// Waits like `wait`, and returns nil after a failure. The caller polls until its own deadline.
+    /// Runs a request like `wait`, but saves an error and returns nil. The caller polls until its own deadline.
     private func attempt<Value>(
         _ start: @escaping (@escaping (Result<Value, ClientError>) -> Void) -> Void
     ) -> Value? {

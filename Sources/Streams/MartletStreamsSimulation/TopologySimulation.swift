@@ -37,15 +37,17 @@ public struct TopologySimulation {
         case brokerCrash
     }
 
+    /// The error handlers and time settings of each application instance.
     public var processing: ProcessingOptions
     /// The options of each instance. The default guarantee is exactly-once.
     public var runtime = RuntimeOptions()
+    /// The number of application instances, from 1 to 100.
     public var instanceCount = 2
     /// The partition count of the input and output topics.
     public var partitionCount: Int32 = 2
     /// The number of standby tasks per stateful task, from 0 to 2.
     public var standbyReplicas = 0
-    /// The faults from which the seed chooses.
+    /// The kinds of faults that the simulation may inject.
     public var faults = Fault.allCases
     /// The virtual time during which the input is produced and faults occur.
     public var duration = Duration.seconds(10)
@@ -55,6 +57,7 @@ public struct TopologySimulation {
     let topology: Topology
     private(set) var inputs: [(topic: String, records: [ProducerRecord])] = []
 
+    /// Creates a simulation of `topology` with exactly-once processing and all kinds of faults.
     public init(_ topology: Topology, applicationID: String) {
         self.topology = topology
         processing = ProcessingOptions(applicationID: applicationID)
@@ -63,6 +66,7 @@ public struct TopologySimulation {
 
     /// Adds records that are produced in order, evenly spread over ``duration`` and partitioned by key. The records of
     /// a global topic are produced before the instances start.
+    /// - Throws: The error of a serde.
     public mutating func addInput<Key, Value>(
         _ records: [StreamRecord<Key, Value>], to topic: String, key: Serde<Key>,
         value: Serde<Value>
@@ -111,6 +115,7 @@ public struct SimulationOutput {
     let committed: [String: [InputRecord]]
 
     /// Returns the records that a `read_committed` consumer reads, in order of partition and then of offset.
+    /// - Throws: `ApplicationError` if the simulation did not read `topic`, or the error of a serde.
     public func records<Key, Value>(in topic: String, key: Serde<Key>, value: Serde<Value>) throws
         -> [StreamRecord<Key, Value>]
     {
@@ -133,15 +138,18 @@ public struct SimulationOutput {
     }
 }
 
-/// The reason why a ``TopologySimulation`` could not finish. The same seed reproduces it.
+/// An error that reports why a ``TopologySimulation`` could not finish. The same seed reproduces the failure.
 public struct SimulationFailure: Error, CustomStringConvertible {
+    /// The seed that reproduces the failure.
     public let seed: UInt64
+    /// The reason why the simulation stopped.
     public let reason: String
     /// The error that stopped an instance, if any.
     public let underlyingError: (any Error)?
     /// The faults and the instances' log messages, each with its virtual time.
     public let log: [String]
 
+    /// The seed, the reason and the last 40 lines of the log.
     public var description: String {
         (["Seed \(seed) failed. \(reason)"] + log.suffix(40)).joined(separator: "\n")
     }

@@ -21,7 +21,9 @@ public final class TestInputTopic<Key, Value> {
         self.step = step
     }
 
-    /// Processes a record. `timestamp` is in milliseconds since the Unix epoch, and defaults to the topic's own time.
+    /// Processes a record. `timestamp` is in milliseconds since the Unix epoch, and defaults to this writer's current
+    /// time.
+    /// - Throws: `StreamsError`, `TopologyError` if no source reads the topic, or the error of a serde.
     public func pipe(
         key: Key? = nil, value: Value?, timestamp: Int64? = nil, headers: [RecordHeader] = []
     ) throws {
@@ -36,6 +38,7 @@ public final class TestInputTopic<Key, Value> {
     }
 
     /// Processes records in order.
+    /// - Throws: `StreamsError`, `TopologyError` if no source reads the topic, or the error of a serde.
     public func pipe(_ records: [StreamRecord<Key, Value>]) throws {
         for record in records {
             try pipe(
@@ -52,12 +55,15 @@ public struct TestOutputTopic<Key, Value> {
     let keySerde: Serde<Key>
     let valueSerde: Serde<Value>
 
+    /// True if the topic has no unread records.
     public var isEmpty: Bool { driver.unreadRecordCount(in: topic) == 0 }
 
-    /// Returns the next record, or nil if there is none.
+    /// Returns the next record, or nil if the topic has no unread records.
+    /// - Throws: The error of a serde.
     public func readRecord() throws -> StreamRecord<Key, Value>? { try readRecords(limit: 1).first }
 
     /// Returns up to `limit` records, in the order in which they were written.
+    /// - Throws: The error of a serde.
     public func readRecords(limit: Int = .max) throws -> [StreamRecord<Key, Value>] {
         try driver.readRawRecords(from: topic, limit: limit).map { record in
             let keyContext = SerializationContext(
@@ -74,10 +80,12 @@ public struct TestOutputTopic<Key, Value> {
     }
 
     /// Returns the values of all records.
+    /// - Throws: The error of a serde.
     public func readValues() throws -> [Value?] { try readRecords().map(\.value) }
 
     /// Returns the last value of each key, without the keys whose last record is a tombstone. Records without a key
     /// are ignored.
+    /// - Throws: The error of a serde.
     public func readTable() throws -> [Key: Value] where Key: Hashable {
         try readRecords().reduce(into: [:]) { table, record in
             if let key = record.key { table[key] = record.value }

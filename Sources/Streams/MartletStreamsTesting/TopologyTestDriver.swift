@@ -3,7 +3,7 @@ public import Serialization
 public import StreamsCore
 public import StreamsState
 
-/// A runner of a topology for unit tests, which needs no broker (KIP-247).
+/// A test driver that runs a topology in a unit test without a broker (KIP-247).
 ///
 ///     let driver = try TopologyTestDriver(topology)
 ///     try driver.input("words", key: .string, value: .string).pipe(key: "a", value: "b")
@@ -16,7 +16,7 @@ public final class TopologyTestDriver {
     /// The simulated system time, in milliseconds since the Unix epoch.
     public private(set) var wallClockTime: Int64
 
-    /// The limit on the records that one call may process. It stops a topology that feeds itself forever.
+    /// The maximum number of records that one call may process. The limit stops a topology with an endless topic loop.
     public var recordLimit = 1_000_000
 
     private let task: StreamTask
@@ -26,8 +26,9 @@ public final class TopologyTestDriver {
     private var unread: [String: [StreamRecord<[UInt8], [UInt8]>]] = [:]
     private var failure: (any Error)?
 
-    /// Starts the topology. A `cacheBytes` of zero disables the record caches. As in Kafka's driver, closed
-    /// windows are emitted at once. With `throttlesWindows`, they wait for `options.windowEmitInterval` instead.
+    /// Starts the topology. A `cacheBytes` of zero disables the record caches. As in Kafka's driver, closed windows are
+    /// emitted at once. With `throttlesWindows`, closed windows wait for `options.windowEmitInterval` instead.
+    /// - Throws: `TopologyError` if the topology is invalid, or `StreamsError` if a processor cannot be created.
     public init(
         _ topology: Topology, options: ProcessingOptions = ProcessingOptions(applicationID: "test"),
         cacheBytes: Int = 10 << 20, wallClockTime: Int64 = 0, throttlesWindows: Bool = false
@@ -74,6 +75,7 @@ public final class TopologyTestDriver {
     }
 
     /// Processes a serialized record.
+    /// - Throws: `StreamsError` if processing fails, or `TopologyError` if no source reads `topic`.
     public func pipe(_ record: StreamRecord<[UInt8], [UInt8]>, to topic: String) throws {
         guard try task.subtopology.reads(topic) || global?.topics.contains(topic) == true else {
             throw TopologyError("The topology has no source for topic \(topic).")
@@ -82,6 +84,7 @@ public final class TopologyTestDriver {
     }
 
     /// Advances the system time, and runs the punctuations and the waiting records that become due.
+    /// - Throws: `StreamsError` if a punctuator or a processor fails.
     public func advanceWallClock(by duration: Duration) throws {
         wallClockTime = wallClockTime.saturatingAdd(max(duration.inMilliseconds, 0))
         try run {
@@ -111,11 +114,13 @@ public final class TopologyTestDriver {
     }
 
     /// Returns a store, which the test may read and write.
+    /// - Throws: `TopologyError` if the topology has no store with this name and type.
     public func store<Store>(_ definition: StoreDefinition<Store>) throws(TopologyError) -> Store {
         try store(named: definition.name)
     }
 
     /// Returns a store by name, which the test may read and write.
+    /// - Throws: `TopologyError` if the topology has no store with this name and type.
     public func store<Store>(named name: String, as type: Store.Type = Store.self)
         throws(TopologyError) -> Store
     {
@@ -131,6 +136,7 @@ public final class TopologyTestDriver {
     }
 
     /// Closes the processors and the stores.
+    /// - Throws: `StreamsError` if a processor fails to close.
     public func close() throws {
         failure = TopologyError("The test driver is closed.")
         try task.close()
@@ -170,7 +176,7 @@ public final class TopologyTestDriver {
     }
 
     private func routeOutput() throws {
-        // Delivery can produce dead letters, which a source may read in turn.
+        // Delivering a record can produce a dead letter, and the topology may read the dead-letter topic as an input.
         for _ in 0...recordLimit {
             let output = collector.take()
             if output.isEmpty { return }
@@ -208,7 +214,7 @@ public final class TopologyTestDriver {
     }
 }
 
-/// The collector of a cluster in which every topic has one partition.
+/// A record collector that keeps the output in memory, and treats every topic as having one partition.
 private final class Collector: RecordCollector {
     private var records: [(topic: String, record: StreamRecord<[UInt8], [UInt8]>)] = []
 

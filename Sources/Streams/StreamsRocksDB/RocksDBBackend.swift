@@ -6,7 +6,7 @@ internal import StreamsState
     private typealias Entries = [(key: [UInt8], value: [UInt8])]
 
     private let path: String
-    /// The owner of the memory pool, which must outlive the database.
+    /// The factory, which is retained because its memory pool must outlive the database.
     private let factory: RocksDBBackendFactory
     // SAFETY: This class owns the handle, and sets it to nil when it closes the database. The wrapper borrows bytes
     // and calls visitors only for the duration of a call.
@@ -22,7 +22,7 @@ internal import StreamsState
         try unsafe crocks_open(factory.pool, path, &handle).check("open", path: path)
     }
 
-    /// Releases the lock of a backend that was not closed. The changelogs contain any writes that a failure loses.
+    /// Releases the lock of a backend that was not closed. If closing fails, the changelogs restore the lost writes.
     deinit {
         if let handle = unsafe handle { unsafe crocks_free_message(crocks_close(handle).message) }
     }

@@ -1,12 +1,12 @@
 internal import CRocksDB
 package import StreamsState
 
-/// The source of an application's RocksDB databases, which share one block cache and one limit for write buffers.
+/// A factory for an application's RocksDB databases, which share one block cache and one limit for write buffers.
 @safe package final class RocksDBBackendFactory: StateBackendFactory, @unchecked Sendable {
     // SAFETY: The pool is thread-safe, and is freed only in `deinit`. Each open backend retains this factory.
     let pool: OpaquePointer
 
-    /// The smallest budget. The cache reserves memory for write buffers in units of 256 KiB.
+    /// The smallest allowed memory budget. The cache reserves memory for write buffers in units of 256 KiB.
     package static var minimumMemoryBytes: Int { 1 << 20 }
 
     /// Creates a factory. `memoryBytes` covers data blocks, index blocks, bloom filters and write buffers.
@@ -45,7 +45,8 @@ package import StreamsState
         return statistics
     }
 
-    /// Kafka Streams uses the subdirectory `rocksdb` and the names of its stores, so both can use the same directory.
+    /// Returns the path of a task's database. It differs from Kafka Streams' paths, so both libraries can share
+    /// `state.dir`.
     private static func databasePath(in directory: String) -> String {
         directory + "/martlet-rocksdb"
     }

@@ -4,7 +4,7 @@ internal import Ports
 internal import StreamsCore
 
 /// The comparison of the topology with the application's internal topics in the cluster. Unlike the check of the state
-/// directory, it also protects an instance that starts without local state.
+/// directory, this comparison also protects an instance that starts without local state.
 extension StreamsInstance {
     /// Calls `then` unless the topology orphans internal topics, in which case the instance fails.
     func checkInternalTopics(failures: Int = 0, then: @escaping () -> Void) {
@@ -40,7 +40,7 @@ extension StreamsInstance {
         }
     }
 
-    /// Passes a diff of the internal topics to `done`, or nil if the topology orphans none.
+    /// Passes a diff of the internal topics to `done`, or nil if the topology still uses all of them.
     private func findOrphanedTopics(_ done: @escaping ClusterClient.Completion<String?>) {
         let used = Set(
             (plan.merged.changelogTopics + plan.merged.repartitionSourceTopics).map(\.name))
@@ -61,7 +61,8 @@ extension StreamsInstance {
                 }
                 if let previous { return done(.success(diff(unused.intersection(previous)))) }
                 // Only a streams group records its topology, so the takeover of a classic group must rely on names.
-                // Earlier versions of that application can have left topics behind, so only a rename counts.
+                // Older versions of the classic application can have left topics behind, so an unused topic is reported
+                // only if a new topic is also needed.
                 let candidates = unused.subtracting(inputs).filter {
                     Self.isInternalTopic($0, of: id)
                 }

@@ -3,10 +3,10 @@ internal import Model
 internal import Ports
 internal import StreamsCore
 
-/// The resolution of source patterns. Brokers support neither patterns nor topology updates in a running streams
-/// group, so a pattern stands for the topics that match when the instance starts.
+/// The resolution of source topic patterns to topic names. Brokers support neither patterns nor topology updates in a
+/// running streams group, so a pattern stands for the topics that match when the instance starts.
 extension StreamsInstance {
-    /// Passes the input topics of each sub-topology to `then`, once every sub-topology has one.
+    /// Passes the input topics of each sub-topology to `then`, once every sub-topology has at least one input topic.
     func resolveInputTopics(then: @escaping ([Int: [String]]) -> Void) {
         guard plan.subtopologies.contains(where: { !$0.sourcePatterns.isEmpty }) else {
             return then(

@@ -3,7 +3,7 @@ internal import Model
 internal import Ports
 package import StreamsCore
 
-/// The way in which an instance stops (KIP-812, KIP-1153).
+/// The options for shutting down an instance (KIP-812, KIP-1153).
 public struct CloseOptions: Hashable, Sendable {
     /// Whether the tasks move to other instances at once. If false, they stay assigned until the session timeout, so
     /// that a quick restart with the same state directory causes no rebalance.
@@ -11,6 +11,7 @@ public struct CloseOptions: Hashable, Sendable {
     /// The time within which the threads must commit and stop.
     public var timeout: Duration
 
+    /// Creates shutdown options. By default, the instance leaves its group and has 30 seconds to stop.
     public init(leavesGroup: Bool = true, timeout: Duration = .seconds(30)) {
         self.leavesGroup = leavesGroup
         self.timeout = timeout
@@ -20,7 +21,7 @@ public struct CloseOptions: Hashable, Sendable {
 /// One instance of an application (Kafka's `KafkaStreams`). It runs on the control loop, and connects each processing
 /// thread with its group member. It exchanges only posted messages with the threads.
 package final class StreamsInstance {
-    /// The variable in which a processing loop keeps its thread.
+    /// The holder of a `StreamThread`, which only that thread's event loop may access.
     final class ThreadCell { var thread: StreamThread? }
 
     final class ThreadHandle {
@@ -49,7 +50,7 @@ package final class StreamsInstance {
     let cluster: ClusterClient
     /// The threads by index.
     var threads: [Int: ThreadHandle] = [:]
-    /// Nil until the source patterns are resolved.
+    /// The data that the threads share, or nil until the source patterns are resolved.
     var context: InstanceContext?
     var isPaused = false
     private(set) var state = ApplicationState.created
@@ -107,7 +108,8 @@ package final class StreamsInstance {
         }
     }
 
-    /// Lets the members join. A rejected topology must replace neither the saved summary nor the group's topology.
+    /// Saves the topology's summary and lets the threads join the group. A rejected topology must replace neither the
+    /// saved summary nor the group's topology.
     private func joinGroup(saving summary: StateSummary) {
         do {
             try directory?.save(summary)
@@ -156,7 +158,7 @@ package final class StreamsInstance {
         finishIfStopped()
     }
 
-    /// Stops the instance because of an error. The first error is the one that `onStopped` receives.
+    /// Stops the instance because of an error. `onStopped` receives only the first error.
     func fail(_ error: any Error, stopsApplication: Bool = false) {
         guard state != .stopped, state != .failed, failure == nil else { return }
         failure = error
@@ -179,7 +181,7 @@ package final class StreamsInstance {
                 )
         }
         for index in threads.keys.sorted() where threads[index]?.member.isClosing == false {
-            // The thread stops as soon as it runs again, and `threadStopped` then unlocks the directory.
+            // The thread stops as soon as it runs again, and `finishIfStopped` then unlocks the state directory.
             threads[index]?.post { $0.membershipLost() }
         }
         finish()
@@ -198,7 +200,7 @@ package final class StreamsInstance {
             handle.onRemoved.take()?(
                 .failure(ApplicationError(.timedOut, "The thread did not stop in time.")))
         }
-        // This method can run inside a callback of the cluster client.
+        // Close the cluster client later, because this method can run inside one of its callbacks.
         loop.atEndOfIteration { [self] in
             cluster.close()
             onStopped(failure)

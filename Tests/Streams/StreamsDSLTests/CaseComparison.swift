@@ -53,8 +53,8 @@ extension DifferentialCase {
             + "  Kafka:   \(theirs.dropFirst(common).prefix(3))"
     }
 
-    /// Kafka writes the changelogs of its buffers without timestamps, and that of a suppression in hash order. For
-    /// these topics, the comparison ignores the timestamps and the order of different keys.
+    /// Kafka writes the changelogs of its buffers without timestamps, and writes the changelog of a suppression in hash
+    /// order. For these topics, the comparison ignores the timestamps and the order of different keys.
     private static func normalized(_ ours: [String], _ theirs: [String]) -> ([String], [String]) {
         func fields(_ line: String) -> [Substring] {
             line.split(separator: " ", omittingEmptySubsequences: false)

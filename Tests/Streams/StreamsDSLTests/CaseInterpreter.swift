@@ -3,7 +3,7 @@ import StreamsCore
 import StreamsDSL
 import StreamsState
 
-/// The translation of a case's operators into DSL calls.
+/// An interpreter that translates the operators of a test case into DSL calls.
 struct CaseInterpreter {
     typealias Operator = DifferentialCase.Operator
     typealias Stream = KStream<String, String>
@@ -283,7 +283,7 @@ struct CaseInterpreter {
     }
 }
 
-/// A processor that prefixes each value with the previous one of its key.
+/// A processor that prefixes each value with the previous value of the same key.
 private struct PreviousValue: FixedKeyProcessor {
     let context: FixedKeyProcessorContext<String, String>
     let values: KeyValueStore<String, String>
@@ -327,7 +327,7 @@ extension DifferentialCase.Windows {
         .inactivity(.milliseconds(size), grace: .milliseconds(grace))
     }
 
-    /// Nil for sessions.
+    /// The time windows of the operator, or nil if it aggregates in sessions.
     fileprivate var time: TimeWindows? {
         let (length, grace) = (Duration.milliseconds(size), Duration.milliseconds(grace))
         return switch kind {

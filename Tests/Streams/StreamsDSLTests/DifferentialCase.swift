@@ -44,7 +44,7 @@ struct DifferentialCase: Codable, Sendable {
     let expected: Expected
 }
 
-// The functions of the operators, which equal those of `Tests/Interop/Programs/StreamsInterpreter.java`.
+// The functions of the operators, which match the functions in `Tests/Interop/Programs/StreamsInterpreter.java`.
 
 func checksum(_ text: String?) -> Int { text?.utf8.reduce(0) { $0 + Int($1) } ?? 0 }
 

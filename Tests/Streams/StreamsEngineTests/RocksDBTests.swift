@@ -26,7 +26,7 @@ private struct NumberedBatches {
         counter = try backend.openKeyspace(named: "counter")
     }
 
-    /// Writes about 16 KiB.
+    /// Writes one numbered batch of about 16 KiB.
     func write(_ batch: Int) throws(StateStoreError) {
         let value = [UInt8](repeating: UInt8(truncatingIfNeeded: batch), count: 1024)
         let puts = (0..<Self.entriesPerBatch).map {

@@ -74,8 +74,8 @@ enum Command {
         }
     }
 
-    /// Performs `VERB STORE KEY [stale | lag=OFFSETS | TOPIC:PARTITION:OFFSET]`. The key of `range` is its lower bound,
-    /// and that of `all-windows` and `all-sessions` is `KEY,KEY,TIME,TIME` with inclusive bounds.
+    /// Performs `VERB STORE KEY [stale | lag=OFFSETS | TOPIC:PARTITION:OFFSET]`. For `range`, KEY is the lower bound.
+    /// For `all-windows` and `all-sessions`, KEY is `KEY,KEY,TIME,TIME` with inclusive bounds.
     private static func query(_ words: [String], on application: StreamsApplication) async throws
         -> String
     {

@@ -67,8 +67,8 @@ enum Scenario {
         return topology
     }
 
-    /// Copies decimal numbers to partition 0. The value 13 throws, 14 has a result that is too large to produce, and a
-    /// negative value blocks the thread for that many milliseconds.
+    /// Copies decimal numbers to partition 0. The processor throws an error for 13, and its result for 14 is too large
+    /// to produce. A negative value blocks the thread for that many milliseconds.
     @Sendable static func numbers(_ properties: Properties) throws -> Topology {
         let decimal = Serde<Int> { number, _ in
             Array(String(number).utf8)

@@ -1,7 +1,7 @@
 import MartletStreams
 
 /// The topologies of the takeover tests and the benchmarks. Tests/Interop/Programs/StreamsWorkloads.java defines the
-/// same ones for Kafka Streams. `test.input` replaces the application ID in the names of the input topics.
+/// same topologies for Kafka Streams. `test.input` replaces the application ID in the names of the input topics.
 struct Workload {
     private let builder = StreamsBuilder()
     private let properties: Scenario.Properties

@@ -2,12 +2,12 @@
 ///
 /// A conforming type encodes the scalars and creates the child nodes. This protocol supplies the containers.
 package protocol TreeEncoder: Encoder {
-    /// The number of elements that the node has.
+    /// The number of array elements in the node.
     var elementCount: Int { get }
 
-    /// Makes the node an array, unless it already is one.
+    /// Converts the node to an empty array, unless the node is already an array.
     func beginArray()
-    /// Appends an element to the node, and returns an encoder for it that has `codingPath`.
+    /// Appends an element to the node, and returns an encoder for the new element.
     func appendElement(codingPath: [any CodingKey]) -> Self
     /// Returns the encoder for a member of the node. The member is added if it is missing.
     func member(_ key: some CodingKey) -> Self

@@ -43,7 +43,7 @@ struct JSONTreeDecoder: TreeDecoder {
 
     private func integer<Integer: FixedWidthInteger>(_ type: Integer.Type) -> Any? {
         guard let number = json.number else { return nil }
-        // The accessors also accept forms such as `1.0` and `1e3`.
+        // If the text is not a plain integer, `int64` also accepts forms such as `1.0` and `1e3`.
         if let value = Integer(number.text) { return value }
         if let value = number.int64.flatMap({ Integer(exactly: $0) }) { return value }
         return nil

@@ -14,7 +14,7 @@ final class JSONNode {
         return .object(sorted.map { JSONValue.Member(name: $0.key, value: $0.value.json) })
     }
 
-    /// Sorts the elements in runs of `width`, by the text of each run's first element.
+    /// Sorts the array in groups of `width` elements, by the JSON text of each group's first element.
     func sortElements(width: Int) {
         guard let elements, elements.count.isMultiple(of: width) else { return }
         self.elements = stride(from: 0, to: elements.count, by: width)
@@ -24,7 +24,7 @@ final class JSONNode {
     }
 }
 
-/// A collection that may encode itself as an array in an order that differs between processes.
+/// A set or dictionary, whose encoded element order can differ between processes unless the encoder sorts it.
 private protocol UnorderedCollection {
     /// The number of array elements that one entry occupies.
     static var entryWidth: Int { get }
@@ -61,7 +61,7 @@ struct JSONTreeEncoder: TreeEncoder {
     func encodeNull() { node.scalar = .null }
 
     func encodeValue<Value: Encodable>(_ value: Value) throws {
-        // The limit is the parser's, so that every serialized value can be deserialized.
+        // The encoder uses the parser's depth limit, so that every serialized value can be deserialized.
         guard codingPath.count < JSONValue.ParseOptions().depthMax else {
             throw SerializationError("The value is nested too deeply for JSON, or has a cycle.")
         }

@@ -14,8 +14,11 @@ public class ProcessingContext {
         self.task = task
     }
 
+    /// The ID of the application (`application.id`).
     public final var applicationID: String { task.options.applicationID }
+    /// The processing settings of the application.
     public final var options: ProcessingOptions { task.options }
+    /// The ID of the task that runs this processor.
     public final var taskID: StreamTaskID { task.id }
 
     /// The position of the input record that caused the current call, or nil in a punctuation.
@@ -29,13 +32,15 @@ public class ProcessingContext {
 
     /// Returns a store that is connected to this processor, or a global store, which is read-only. Call this method
     /// once, when the processor is created.
+    /// - Throws: ``ProcessorError`` if the store is not connected to this processor or has another type.
     public final func store<Store>(_ definition: StoreDefinition<Store>) throws(ProcessorError)
         -> Store
     {
         try store(named: definition.name)
     }
 
-    /// Returns a store by name, for example one that the DSL materialized.
+    /// Returns a store by name, such as a store that a DSL operator materialized.
+    /// - Throws: ``ProcessorError`` if the store is not connected to this processor or has another type.
     public final func store<Store>(named name: String, as type: Store.Type = Store.self)
         throws(ProcessorError)
         -> Store
@@ -54,9 +59,10 @@ public class ProcessingContext {
 
     /// Calls `callback` with the current time once per `interval`, which must be at least one millisecond.
     ///
-    /// A stream-time punctuation is aligned to the epoch and first runs after the next record. A wall-clock
-    /// punctuation first runs after one interval. With an `anchor`, both run at `anchor + n * interval` (KIP-1146).
-    /// Missed periods cause one call.
+    /// A stream-time punctuation is aligned to the epoch and first runs after the next record. A wall-clock punctuation
+    /// first runs after one interval. With an `anchor`, both types run at `anchor + n * interval` (KIP-1146). If
+    /// several intervals have passed, the callback runs only once.
+    /// - Throws: ``ProcessorError`` for an invalid interval or anchor, or in a global processor.
     @discardableResult
     public final func schedule(
         every interval: Duration, _ type: PunctuationType, anchor: Int64? = nil,
@@ -121,13 +127,13 @@ public class ProcessingContext {
     }
 
     /// The position, timestamp and headers of the current record. An operator that emits a buffered record sets the
-    /// context with which it was buffered, and restores the previous one afterwards.
+    /// context with which that record was buffered, and restores the previous context afterwards.
     package final var recordContext: RecordContext {
         get { task.stores.record }
         set { task.stores.record = newValue }
     }
 
-    /// Adds a child. Only contexts that forward records override this method.
+    /// Connects a downstream node. Only contexts that forward records override this method.
     func connect(_ child: any AnyProcessorNode) {}
 }
 
@@ -135,8 +141,9 @@ public class ProcessingContext {
 public final class ProcessorContext<Key, Value>: ProcessingContext {
     private var children: [ProcessorNode<Key, Value>] = []
 
-    /// Passes a record to all children, in the order in which they were added, and returns when they have processed
-    /// it. The caller must not catch the errors of this method.
+    /// Forwards a record to all child nodes in the order in which they were added, and returns when they have processed
+    /// the record.
+    /// - Throws: ``ProcessorError`` or ``StreamsError``. The calling processor must not catch these errors.
     public func forward(_ record: StreamRecord<Key, Value>) throws {
         let previous = try enter(timestamp: record.timestamp, headers: record.headers)
         defer { leave(previous) }
@@ -144,6 +151,7 @@ public final class ProcessorContext<Key, Value>: ProcessingContext {
     }
 
     /// Passes a record to the child `name` only.
+    /// - Throws: ``ProcessorError`` or ``StreamsError``. The calling processor must not catch these errors.
     public func forward(_ record: StreamRecord<Key, Value>, to name: String) throws {
         let previous = try enter(timestamp: record.timestamp, headers: record.headers)
         defer { leave(previous) }
@@ -160,7 +168,8 @@ public final class ProcessorContext<Key, Value>: ProcessingContext {
         children.append(child)
     }
 
-    /// Makes a forwarded record the current one, as Kafka does. Returns what to restore, or nil if nothing changed.
+    /// Sets the task's current timestamp and headers for a forwarded record, as Kafka does. Returns the previous
+    /// timestamp and headers, or nil if they have not changed.
     private func enter(timestamp: Int64, headers: [RecordHeader]) throws(ProcessorError) -> (
         Int64, [RecordHeader]
     )? {
@@ -194,6 +203,7 @@ public final class FixedKeyProcessorContext<Key, Value>: ProcessingContext {
     }
 
     /// Passes a record to the child `name`, or to all children if `name` is nil.
+    /// - Throws: ``ProcessorError`` or ``StreamsError``. The calling processor must not catch these errors.
     public func forward(_ record: FixedKeyRecord<Key, Value>, to name: String? = nil) throws {
         let record = StreamRecord(
             key: record.key, value: record.value, timestamp: record.timestamp,

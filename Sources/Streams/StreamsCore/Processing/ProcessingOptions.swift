@@ -3,8 +3,8 @@ public struct ProcessingOptions: Sendable {
     /// The prefix of all internal topics, and the group ID (`application.id`).
     public var applicationID: String
 
-    /// The time that a task waits for an input that is empty and has no lag, in order to process records in timestamp
-    /// order (`max.task.idle.ms`, KIP-695). At zero, it waits only for inputs that have lag. At nil, it never waits.
+    /// The time that a task waits for new records in an empty input, so that it can process records in timestamp order
+    /// (`max.task.idle.ms`, KIP-695). At zero, the task waits only for inputs with lag. At nil, it never waits.
     public var maxTaskIdle: Duration? = .zero
 
     /// The number of buffered records above which fetching from a partition pauses (`buffered.records.per.partition`).
@@ -13,7 +13,7 @@ public struct ProcessingOptions: Sendable {
     /// The number of buffered bytes above which fetching from a partition pauses.
     public var bufferedBytesPerPartition = 16 << 20
 
-    /// The timestamps of sources that have no extractor (`default.timestamp.extractor`).
+    /// The timestamp policy of sources without their own extractor (`default.timestamp.extractor`).
     public var timestampPolicy = TimestampPolicy.failOnInvalid
 
     /// The time without input after which stream time follows the wall clock, so that windows close. It applies only
@@ -37,6 +37,7 @@ public struct ProcessingOptions: Sendable {
     /// The topic that receives failed records (`errors.dead.letter.queue.topic.name`).
     public var deadLetterTopic: String?
 
+    /// Creates the default processing settings for an application.
     public init(applicationID: String) { self.applicationID = applicationID }
 }
 
@@ -48,12 +49,13 @@ public enum TimestampPolicy: Hashable, Sendable {
     case skipInvalid
     /// Uses the record's timestamp, or the largest timestamp of the partition so far if it is negative.
     case usePartitionTime
-    /// Uses the time of processing.
+    /// Uses the system time at which the task processes the record.
     case wallClock
 }
 
-/// The source of the event time of input records.
+/// The method by which a source determines the event time of each input record.
 public enum TimestampExtractor<Key, Value>: Sendable {
+    /// Determines timestamps with a built-in policy.
     case policy(TimestampPolicy)
     /// A function that returns milliseconds since the Unix epoch. `partitionTime` is the largest timestamp of the
     /// partition so far, or -1. A negative result drops the record.
@@ -61,12 +63,12 @@ public enum TimestampExtractor<Key, Value>: Sendable {
         @Sendable (_ record: StreamRecord<Key, Value>, _ partitionTime: Int64) throws -> Int64)
 }
 
-/// The choice of partitions for the records of a sink.
+/// The method by which a sink chooses the partitions of each output record.
 public enum StreamPartitioner<Key, Value>: Sendable {
-    /// Partitions by the murmur2 hash of the returned bytes. Windowed keys use this to partition by the inner key.
+    /// Partitions by the murmur2 hash of the returned bytes. Sinks of windowed keys hash only the inner key.
     case hashing(@Sendable (_ topic: String, _ key: Key) throws -> [UInt8])
-    /// Sends the record to each returned partition (KIP-837). An empty result drops the record, and nil partitions
-    /// it by key.
+    /// Sends the record to each returned partition (KIP-837). An empty result drops the record. A nil result selects
+    /// the partition by the record's key.
     case custom(
         @Sendable (_ topic: String, _ key: Key?, _ value: Value?, _ partitionCount: Int32) throws ->
             [Int32]?)

@@ -15,33 +15,43 @@
 ///         }
 ///     }
 public protocol Processor<Key, Value>: SendableMetatype {
+    /// The key type of the input records.
     associatedtype Key
+    /// The value type of the input records.
     associatedtype Value
 
-    /// Processes a record. An error goes to ``ProcessingOptions/processingErrorHandler``.
+    /// Processes a record.
+    /// - Throws: Any error, which the task passes to ``ProcessingOptions/processingErrorHandler``.
     func process(_ record: StreamRecord<Key, Value>) throws
 
     /// Releases the processor's resources when its task closes. It must not forward records or write to stores.
+    /// - Throws: Any error, which the task reports as a ``StreamsError`` of the kind `lifecycle`.
     func close() throws
 }
 
 extension Processor {
+    /// The default implementation, which has no resources to release.
     public func close() {}
 }
 
 /// A processor that cannot change keys, so that no repartitioning is needed after it (KIP-820).
 public protocol FixedKeyProcessor<Key, Value>: SendableMetatype {
+    /// The key type of the input records.
     associatedtype Key
+    /// The value type of the input records.
     associatedtype Value
 
-    /// Processes a record. An error goes to ``ProcessingOptions/processingErrorHandler``.
+    /// Processes a record.
+    /// - Throws: Any error, which the task passes to ``ProcessingOptions/processingErrorHandler``.
     func process(_ record: FixedKeyRecord<Key, Value>) throws
 
     /// Releases the processor's resources when its task closes. It must not forward records or write to stores.
+    /// - Throws: Any error, which the task reports as a ``StreamsError`` of the kind `lifecycle`.
     func close() throws
 }
 
 extension FixedKeyProcessor {
+    /// The default implementation, which has no resources to release.
     public func close() {}
 }
 
@@ -49,9 +59,12 @@ extension FixedKeyProcessor {
 public struct ClosureProcessor<Key, Value>: Processor {
     @usableFromInline let body: (StreamRecord<Key, Value>) throws -> Void
 
+    /// Creates a processor that calls `body` with each record.
     @inlinable
     public init(_ body: @escaping (StreamRecord<Key, Value>) throws -> Void) { self.body = body }
 
+    /// Calls the processor's closure with `record`.
+    /// - Throws: The error of the closure.
     @inlinable
     public func process(_ record: StreamRecord<Key, Value>) throws { try body(record) }
 }
@@ -63,7 +76,7 @@ public protocol ProcessorWrapper: Sendable {
         -> any Processor<Key, Value>
 }
 
-/// The adapter that runs a fixed-key processor in a node.
+/// An adapter that lets a `FixedKeyProcessor` run as a regular `Processor`.
 struct FixedKeyAdapter<Base: FixedKeyProcessor>: Processor {
     let base: Base
 

@@ -1,6 +1,6 @@
 internal import StreamsState
 
-/// The clock of a punctuation.
+/// The kind of time that triggers a punctuation.
 public enum PunctuationType: Hashable, Sendable {
     /// The largest timestamp that the task has processed.
     case streamTime
@@ -13,7 +13,7 @@ public final class Punctuation {
     let processor: String
     let interval: Int64
     var dueTime: Int64
-    /// Nil after cancellation.
+    /// The function to call, or nil after the punctuation has been cancelled.
     private(set) var callback: ((Int64) throws -> Void)?
 
     init(
@@ -26,10 +26,10 @@ public final class Punctuation {
         self.callback = callback
     }
 
-    /// Stops further calls. The callback itself may call this method.
+    /// Cancels the punctuation. The punctuation's own callback may call this method.
     public func cancel() { callback = nil }
 
-    /// Moves to the first period that starts after `time`, so that missed periods cause only one call.
+    /// Sets the due time to the first scheduled time after `time`, so that missed intervals cause only one call.
     func advance(past time: Int64) {
         let elapsed = time.saturatingSubtract(dueTime)
         dueTime = (time - elapsed % interval).saturatingAdd(interval)
@@ -40,7 +40,7 @@ public final class Punctuation {
 /// The punctuations of one clock, ordered by due time and then by the time of scheduling.
 final class PunctuationQueue {
     private var punctuations: [Punctuation] = []
-    /// The earliest due time, or `Int64.max` if there is none.
+    /// The earliest due time, or `Int64.max` if the queue is empty.
     private(set) var nextDueTime = Int64.max
 
     func add(_ punctuation: Punctuation) {
@@ -51,7 +51,7 @@ final class PunctuationQueue {
         nextDueTime = punctuations[0].dueTime
     }
 
-    /// Calls `run` once with each punctuation that is due. Those that `run` schedules wait for the next call.
+    /// Calls `run` once with each punctuation that is due. Punctuations that `run` adds wait for the next call.
     func runDue(at time: Int64, _ run: (Punctuation) throws(StreamsError) -> Void)
         throws(StreamsError)
     {

@@ -7,7 +7,7 @@ package struct InputRecord: Hashable, Sendable {
     package var timestamp: Int64
     package var key: [UInt8]?
     package var value: [UInt8]?
-    // The attribute permits the public import, which specialization needs (decision 0112).
+    // `@usableFromInline` justifies the public import that generic specialization needs (decision 0112).
     @usableFromInline package var headers: [RecordHeader]
 
     package init(
@@ -31,11 +31,11 @@ package struct OutputRecord {
     package enum Partitioning {
         /// The producer's default: murmur2 of the key, or any partition for a null key.
         case byKey
-        /// The murmur2 hash of these bytes, instead of the key.
+        /// Partitioning by the murmur2 hash of these bytes instead of the key.
         case hash([UInt8])
         case partition(Int32)
-        /// A function from the topic's partition count to the partitions that receive the record. Its result is in
-        /// range and can be empty. Nil means `byKey`.
+        /// A function from the topic's partition count to the partitions that receive the record. The returned
+        /// partitions exist, and the list can be empty. A nil result selects `byKey`.
         case custom((_ partitionCount: Int32) throws -> [Int32]?)
     }
 
@@ -48,10 +48,10 @@ package struct OutputRecord {
     package var origin: OutputOrigin
 }
 
-/// The source of an output record. The runtime keeps it until the record is acknowledged, to report a failure.
+/// The processor and input record that caused an output record. The runtime uses them to report a failed delivery.
 package struct OutputOrigin: Sendable {
     package var purpose: OutputRecord.Purpose
-    /// The sink, or nil for a changelog or dead-letter record.
+    /// The name of the sink, or nil for a changelog or dead-letter record.
     package var processor: String?
     package var input: InputPosition?
 }

@@ -1,10 +1,10 @@
 internal import Serialization
 internal import StreamsState
 
-/// The typed end of one input partition. It holds the partition's next record in deserialized form.
+/// The deserializer of one input partition, which holds the partition's next record in deserialized form.
 ///
-/// It consists of closures, because the compiler can specialize them for the application's types, unlike the protocol
-/// conformance of a generic type.
+/// The reader stores closures because the compiler can specialize closures for the application's types. It cannot
+/// specialize the protocol conformance of a generic type.
 struct SourceReader {
     /// Deserializes `record` and returns its timestamp, or nil if the record is dropped. The task's record context
     /// must describe `record`.
@@ -101,7 +101,7 @@ final class TypedSourceReader<Key, Value> {
 struct SinkProcessor<Key, Value> {
     let name: String
     let task: TaskContext
-    /// The fixed topic, which applies if there is no extractor.
+    /// The output topic, unless `topicExtractor` is set.
     let topic: String
     let topicExtractor: ((StreamRecord<Key, Value>, InputPosition?) throws -> String)?
     let keySerde: Serde<Key>

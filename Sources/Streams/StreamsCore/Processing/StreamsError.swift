@@ -1,7 +1,8 @@
 public import Serialization
 
-/// A failure while a task handled a record, with the place at which it occurred.
+/// An error that occurred while a task handled a record. It identifies the task, the processor and the input record.
 public struct StreamsError: Error, CustomStringConvertible {
+    /// The processing step in which a task failed.
     public enum Kind: Hashable, Sendable {
         /// A source could not deserialize a record.
         case deserialization
@@ -17,12 +18,15 @@ public struct StreamsError: Error, CustomStringConvertible {
         case lifecycle
     }
 
+    /// The processing step in which the task failed.
     public let kind: Kind
+    /// The ID of the task that failed.
     public let taskID: StreamTaskID
-    /// The name of the source, processor or sink, if the failure belongs to one.
+    /// The name of the source, processor or sink, or nil if the failure occurred outside a node.
     public let processor: String?
-    /// The input record, or nil if none was being processed, as in a punctuation.
+    /// The position of the input record, or nil if no record was being processed, as in a punctuation.
     public let input: InputPosition?
+    /// The error that the serde, processor, store or producer threw.
     public let cause: any Error
 
     package init(
@@ -36,6 +40,7 @@ public struct StreamsError: Error, CustomStringConvertible {
         self.cause = cause
     }
 
+    /// A message with the task, the processor, the input position, the cause and a remedy.
     public var description: String {
         let (action, remedy) =
             switch kind {
@@ -60,8 +65,9 @@ public struct StreamsError: Error, CustomStringConvertible {
     }
 }
 
-/// A use of the Processor API that is not valid, or a record that it does not accept.
+/// An error that reports an invalid call of the Processor API, or a record that a processor cannot accept.
 public struct ProcessorError: Error, Hashable, Sendable, CustomStringConvertible {
+    /// The reason why the call or the record was rejected.
     public let description: String
 
     package init(_ description: String) { self.description = description }
@@ -70,12 +76,16 @@ public struct ProcessorError: Error, Hashable, Sendable, CustomStringConvertible
 /// The record that caused an error, in serialized form. The key and the value are nil if they are no longer available,
 /// as in a punctuation or a cache flush. For an error that the broker returned, this is the output record.
 public struct FailedRecord: Hashable, Sendable {
+    /// The serialized key, or nil if the key is null or no longer available.
     public var key: [UInt8]?
+    /// The serialized value, or nil if the value is null or no longer available.
     public var value: [UInt8]?
-    /// Milliseconds since the Unix epoch.
+    /// The record's timestamp in milliseconds since the Unix epoch.
     public var timestamp: Int64
+    /// The record's headers.
     public var headers: [RecordHeader]
 
+    /// Creates a serialized record, for example a custom dead letter.
     public init(key: [UInt8]?, value: [UInt8]?, timestamp: Int64, headers: [RecordHeader] = []) {
         self.key = key
         self.value = value
@@ -84,32 +94,37 @@ public struct FailedRecord: Hashable, Sendable {
     }
 }
 
-/// The decision whether a task continues after an error (KIP-161, KIP-210, KIP-1033).
+/// A handler that decides whether a task skips a failed record or stops (KIP-161, KIP-210, KIP-1033).
 public struct ErrorHandler: Sendable {
+    /// The decision of an error handler about one failed record.
     public struct Response: Sendable {
         /// True to skip the record, false to stop the task.
         public var resumes: Bool
-        /// The records to produce (KIP-1034). If nil, the failed record goes to
-        /// ``ProcessingOptions/deadLetterTopic``, provided that it is set.
+        /// The dead letters to produce (KIP-1034). If this is nil, the failed record goes to
+        /// ``ProcessingOptions/deadLetterTopic``, provided that the option is set.
         public var deadLetters: [(topic: String, record: FailedRecord)]?
 
+        /// Creates a response, optionally with custom dead letters.
         public init(resumes: Bool, deadLetters: [(topic: String, record: FailedRecord)]? = nil) {
             self.resumes = resumes
             self.deadLetters = deadLetters
         }
 
+        /// The response that stops the task.
         public static let fail = Response(resumes: false)
+        /// The response that skips the failed record.
         public static let resume = Response(resumes: true)
     }
 
     let handle: @Sendable (StreamsError, FailedRecord) -> Response
 
+    /// Creates an error handler that calls `handle` on the processing thread for each failed record.
     public init(_ handle: @escaping @Sendable (StreamsError, FailedRecord) -> Response) {
         self.handle = handle
     }
 
-    /// Stops the task.
+    /// The handler that always stops the task.
     public static let fail = ErrorHandler { _, _ in .fail }
-    /// Skips the record, and counts it as dropped.
+    /// The handler that always skips the record and counts it as dropped.
     public static let resume = ErrorHandler { _, _ in .resume }
 }

@@ -33,7 +33,7 @@ final class TaskContext: ChangelogWriter {
     let options: ProcessingOptions
     let state: TaskState
     let stores: StoreContext
-    /// Nil in a global task.
+    /// The destination of output records. It is nil in a global task, which produces no records.
     let collector: (any RecordCollector)?
     /// Returns a store for a processor, or nil if the processor may not use it.
     var findStore: (_ store: String, _ processor: String) -> (ErasedStoreDefinition, StoreAccess)? =
@@ -72,7 +72,7 @@ final class TaskContext: ChangelogWriter {
             topic: topic, partition: stores.record.partition, offset: stores.record.offset)
     }
 
-    /// Makes an input record the current one.
+    /// Sets the record context to an input record that the task is about to deserialize or process.
     func enter(topic: String, offset: Int64, timestamp: Int64) {
         // Comparing identical strings is cheaper than retaining and releasing them.
         if stores.record.topic != topic { stores.record.topic = topic }
@@ -121,7 +121,7 @@ final class TaskContext: ChangelogWriter {
         onDrop?(DroppedRecord(processor: processor, input: input, reason: reason()))
     }
 
-    /// Adds the current position to an error, unless it has one.
+    /// Wraps an error in a `StreamsError` with the current input position, unless it is already a `StreamsError`.
     func failure(_ kind: StreamsError.Kind, _ error: any Error, in processor: String?)
         -> StreamsError
     {
@@ -132,14 +132,14 @@ final class TaskContext: ChangelogWriter {
                 cause: error)
     }
 
-    /// Passes an error to the handler of `kind`, and returns if the handler skips the record. Store failures and
+    /// Passes an error to the handler of `kind`, and throws unless the handler skips the record. Store failures and
     /// errors that have already stopped a downstream node bypass the handler.
     func handle(_ error: any Error, as kind: StreamsError.Kind, in processor: String?)
         throws(StreamsError)
     {
         let located = failure(kind, error, in: processor)
         if error is StreamsError || located.kind == .state { throw located }
-        // During a cache flush, the current record is an earlier one whose bytes are gone.
+        // A cache or buffer can emit the result of an earlier input record, whose bytes are no longer available.
         let raw = stores.record.topic != nil && input?.offset == stores.record.offset ? input : nil
         try handle(
             located,
@@ -174,7 +174,7 @@ final class TaskContext: ChangelogWriter {
         drop(in: error.processor, at: error.input, reason: String(describing: error.cause))
     }
 
-    /// Adds the headers of KIP-1034. Swift errors have no stack trace, so that header holds the full description.
+    /// Returns the record with the error headers of KIP-1034. The stack trace header holds the error's description.
     private func deadLetter(for error: StreamsError, _ record: FailedRecord) -> FailedRecord {
         let fields: [(String, String?)] = [
             ("exception", String(reflecting: type(of: error.cause))),

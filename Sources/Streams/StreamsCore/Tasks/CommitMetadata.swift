@@ -3,7 +3,7 @@ internal import StreamsState
 
 /// The metadata of a committed input offset (Kafka's `TopicPartitionMetadata`).
 package struct CommitMetadata: Hashable, Sendable {
-    /// The largest timestamp that was processed in the partition, or -1.
+    /// The largest timestamp that was processed in the partition, or -1 before the first record.
     package var partitionTime: Int64
     package var processorMetadata: [String: Int64]
 
@@ -12,7 +12,7 @@ package struct CommitMetadata: Hashable, Sendable {
         self.processorMetadata = processorMetadata
     }
 
-    /// Decodes version 1 or 2. Returns nil for other metadata, such as that of an offset reset.
+    /// Decodes version 1 or 2. Returns nil for other metadata, such as the empty string after an offset reset.
     package init?(encoded: String) {
         guard let bytes = SharedBytes(base64: encoded)?.array, bytes.first == 1 || bytes.first == 2
         else { return nil }

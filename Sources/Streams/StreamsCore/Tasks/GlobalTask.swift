@@ -1,7 +1,7 @@
 /// The task that applies all partitions of the global topics to the global stores.
 ///
-/// It must run on the same thread as the tasks that read its stores. Its offsets are committed with the stores, not to
-/// the group.
+/// The global task must run on the same thread as the tasks that read its stores. Its offsets are committed with the
+/// stores, not to the group.
 package final class GlobalTask {
     package let subtopology: Subtopology
     package let state: TaskState
@@ -28,12 +28,12 @@ package final class GlobalTask {
         }
     }
 
-    /// The handle that `StreamTask.start` takes.
+    /// The global stores, which the thread passes to `StreamTask.start`.
     package var stores: GlobalStores { GlobalStores(state: state) }
     package var topics: [String] { subtopology.sourceTopics }
     package var counters: TaskCounters { context.counters }
 
-    /// The receiver of a report for each dropped record.
+    /// The callback for each dropped record.
     package var onDrop: ((DroppedRecord) -> Void)? {
         get { context.onDrop }
         set { context.onDrop = newValue }

@@ -3,7 +3,7 @@ struct NodeGraph {
     private(set) var nodes: [any AnyProcessorNode] = []
     private var sources: [String: NodeDefinition.Source] = [:]
 
-    /// Creates the processors in topology order. If this method throws, `close` closes those that were created.
+    /// Creates the processors in topology order. If this method throws, the caller must still call `close`.
     mutating func build(_ subtopology: Subtopology, task: TaskContext, global: GlobalStores?)
         throws(StreamsError)
     {

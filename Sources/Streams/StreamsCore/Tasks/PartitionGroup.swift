@@ -23,7 +23,7 @@ final class RecordQueue {
     var count: Int { records.count - start }
     var head: InputRecord { records[start] }
 
-    /// The offset to commit: that of the first unprocessed record, or else the position.
+    /// The offset to commit, which is the offset of the first unprocessed record, or `position` if the queue is empty.
     var nextOffset: Int64? { count > 0 ? records[start].offset : position }
 
     func append(_ fetched: [InputRecord]) {
@@ -44,7 +44,7 @@ final class RecordQueue {
         if start == records.count { (records, start) = ([], 0) }
     }
 
-    /// Deserializes the first record, and removes the records that are dropped on the way.
+    /// Deserializes the first record, and skips invalid records that a handler or policy drops.
     func loadHead(task: TaskContext) throws(StreamsError) {
         while headTimestamp == nil, count > 0 {
             let record = records[start]
@@ -59,7 +59,7 @@ extension InputRecord {
     var byteCount: Int { (key?.count ?? 0) + (value?.count ?? 0) }
 }
 
-/// The inputs of a task, which yield their records in timestamp order.
+/// The input queues of a task, from which it takes records in timestamp order (Kafka's `PartitionGroup`).
 ///
 /// The non-empty queues form a binary heap with the same sift rules as Java's `PriorityQueue`, so that records with
 /// equal timestamps are processed in the same order as in Kafka.

@@ -33,8 +33,8 @@ package final class StandbyTask {
         }
     }
 
-    /// Applies committed records of a changelog. `position` is the consumer's next offset. Records that a store already
-    /// contains are ignored. So are records without a key, which a table source also drops.
+    /// Applies committed records of a changelog. `position` is the consumer's next offset. This method ignores records
+    /// that a store already contains. It also ignores records without a key, as a table source does.
     package func restore(_ records: [InputRecord], from topic: String, position: Int64)
         throws(StreamsError)
     {

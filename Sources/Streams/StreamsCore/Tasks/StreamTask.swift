@@ -3,16 +3,16 @@ internal import Model
 /// An active task, which runs one sub-topology for one partition number of its input topics.
 ///
 /// The task performs no I/O and reads no clock. `now` is always the wall-clock time in milliseconds since the Unix
-/// epoch. After any method throws, the owner must call `close` and must not commit. `StreamsCore.md` describes the
-/// life cycle.
+/// epoch. After any method throws, the stream thread must call `close` and must not commit. `StreamsCore.md` describes
+/// the life cycle.
 package final class StreamTask {
     package let id: StreamTaskID
     package let subtopology: Subtopology
     package let state: TaskState
     /// True if the task has made progress since the last commit.
     package private(set) var needsCommit = false
-    /// The latest wall-clock time at which the task is known to have received all records of its inputs. Only the time
-    /// up to it counts as quiet.
+    /// The latest wall-clock time at which the task is known to have received all records of its inputs. The wall clock
+    /// advances stream time only up to this time.
     package var inputCompleteTime = Int64.max
 
     private let context: TaskContext
@@ -20,11 +20,11 @@ package final class StreamTask {
     private var group = PartitionGroup()
     private let maxIdle: Int64?
     private let quietInputTimeout: Int64?
-    /// The wall-clock time of the last record and the stream time after it.
+    /// The wall-clock time and the stream time at which the task last processed a record.
     private var lastActivity: (wallClock: Int64, streamTime: Int64) = (0, -1)
     /// The earliest wall-clock time at which a quiet input advances stream time.
     private var nextQuietAdvance = Int64.max
-    /// The stream time that the wall clock has reached, or -1.
+    /// The stream time to which the wall clock last advanced the task during quiet input, or -1 if it never has.
     private var quietStreamTime: Int64 = -1
     /// The input offsets of the commit in progress.
     private var preparedOffsets: [InputOffset] = []
@@ -44,8 +44,8 @@ package final class StreamTask {
 
     // MARK: Life cycle
 
-    /// Creates the processors. Call this method once, after the stores are restored. `committed` has the group's
-    /// offsets for those of `inputTopics` that have one. A `cacheBudget` of nil disables the record caches.
+    /// Creates the processors. Call this method once, after the stores are restored. `committed` contains the group's
+    /// committed offsets for the input topics. A `cacheBudget` of nil disables the record caches.
     package func start(
         inputTopics: [String], committed: [InputOffset], cacheBudget: CacheBudget?,
         global: GlobalStores?, now: Int64
@@ -65,7 +65,7 @@ package final class StreamTask {
         recordActivity(now: now)
     }
 
-    /// Adds an input topic, for example one that now matches a pattern. Returns its index in `inputTopics`.
+    /// Adds an input topic, such as a topic that matches a source pattern. Returns its index in `inputTopics`.
     @discardableResult
     package func addInput(_ topic: String, committed: InputOffset?) throws(StreamsError) -> Int {
         let queue = RecordQueue(
@@ -93,8 +93,8 @@ package final class StreamTask {
     /// The input topics. Other methods identify an input by its index in this list.
     package var inputTopics: [String] { group.queues.map(\.topic) }
 
-    /// Buffers fetched records, which can be none. `position` is the consumer's next offset, which is past any control
-    /// batches. `lag` is the number of offsets that can be fetched after it, or nil if it is unknown.
+    /// Buffers fetched records. `records` can be empty. `position` is the consumer's next offset, which is past any
+    /// control batches. `lag` is the number of offsets that can be fetched after it, or nil if it is unknown.
     package func add(
         _ records: [InputRecord], toInput input: Int, position: Int64, lag: Int64?, now: Int64
     )
@@ -116,7 +116,7 @@ package final class StreamTask {
         if queue.nextOffset != previousOffset { needsCommit = true }
     }
 
-    /// Updates the lag of an input. Use nil while it is unknown, for example while the leader is unreachable.
+    /// Updates the lag of an input. Pass nil while the lag is unknown, for example while the leader is unreachable.
     package func setLag(_ lag: Int64?, ofInput input: Int) {
         group.queues[input].lag = lag.map { max($0, 0) }
     }
@@ -192,14 +192,14 @@ package final class StreamTask {
         (context.streamTime, quietStreamTime, needsCommit) = (time, time, true)
         for hook in context.quietInputHooks {
             try run(hook, at: time)
-            // The results of this operator must reach the next one before that closes its windows.
+            // The results of this operator must reach the next operator before the next operator closes its windows.
             try flushCaches()
         }
         try punctuate(context.streamTimePunctuations, at: time)
     }
 
-    /// The wall-clock time at which the owner must call `advanceWallClock` and `process` even if no records arrive,
-    /// or nil if there is none.
+    /// The wall-clock time at which the stream thread must call `advanceWallClock` and `process` even if no records
+    /// arrive, or nil if no such call is needed.
     package var nextDeadline: Int64? {
         let idle = group.hasRecords ? group.queues.compactMap(\.idleDeadline) : []
         let deadline = min(
@@ -236,7 +236,7 @@ package final class StreamTask {
     /// True if a processor has requested a commit.
     package var isCommitRequested: Bool { context.isCommitRequested }
 
-    /// Flushes the record caches, which can produce records, and returns the input offsets to commit. The owner must
+    /// Flushes the record caches, which can produce records, and returns the input offsets to commit. The caller must
     /// not process records or advance the wall clock until it has called `completeCommit`. It may add records.
     package func prepareCommit() throws(StreamsError) -> [InputOffset] {
         try flushCaches()
@@ -290,8 +290,8 @@ package final class StreamTask {
 
     // MARK: Errors and metrics
 
-    /// Applies the production error handler to a record that the producer could not deliver, and returns if the record
-    /// is skipped. The loss of a changelog or dead-letter record always stops the task.
+    /// Applies the production error handler to a record that the producer could not deliver, and throws unless the
+    /// handler skips the record. The loss of a changelog or dead-letter record always stops the task.
     package func handleProductionError(
         _ cause: any Error, record: FailedRecord, origin: OutputOrigin
     )
@@ -304,13 +304,13 @@ package final class StreamTask {
         try context.handle(error, record: record)
     }
 
-    /// The receiver of a report for each dropped record. It should limit the rate at which it logs them.
+    /// The callback for each dropped record. The callback should limit the rate of its log messages.
     package var onDrop: ((DroppedRecord) -> Void)? {
         get { context.onDrop }
         set { context.onDrop = newValue }
     }
 
-    /// The largest timestamp that the task has processed, or -1.
+    /// The largest timestamp that the task has processed, or -1 before the first record.
     package var streamTime: Int64 { context.streamTime }
 
     package var bufferedRecords: Int { group.queues.reduce(0) { $0 + $1.count } }

@@ -1,5 +1,6 @@
 /// The typed handle of a source or a processor that emits records with keys of type `Key` and values of type `Value`.
 public struct TopologyNode<Key, Value>: Hashable, Sendable {
+    /// The unique name of the node in its topology.
     public let name: String
 
     /// Refers to a node by name. The topology checks the types when the handle is used as a parent.
@@ -9,11 +10,14 @@ public struct TopologyNode<Key, Value>: Hashable, Sendable {
 /// The topics that a source reads.
 public enum SourceTopics: Hashable, Sendable, ExpressibleByArrayLiteral, ExpressibleByStringLiteral
 {
+    /// The topics with exactly these names.
     case names([String])
     /// All topics whose whole name matches a regular expression in RE2 syntax.
     case pattern(String)
 
+    /// Creates a subscription to the listed topics.
     public init(arrayLiteral names: String...) { self = .names(names) }
+    /// Creates a subscription to one topic.
     public init(stringLiteral name: String) { self = .names([name]) }
 
     var names: [String] {
@@ -27,16 +31,19 @@ public enum SourceTopics: Hashable, Sendable, ExpressibleByArrayLiteral, Express
 
 /// The position at which a source starts in a partition that has no committed offset.
 public enum SourceOffsetReset: Hashable, Sendable {
+    /// The first record that the partition still has.
     case earliest
+    /// The end of the partition, so that the source reads only new records.
     case latest
-    /// The first record that is at most this old (KIP-1106).
+    /// The first record whose age is at most this duration (KIP-1106).
     case byDuration(Duration)
     /// The application stops with an error.
     case fail
 }
 
-/// A mistake in the definition of a topology.
+/// An error in the definition of a topology.
 public struct TopologyError: Error, Hashable, Sendable, CustomStringConvertible {
+    /// The mistake in the topology, and how to correct it.
     public let description: String
 
     package init(_ description: String) { self.description = description }
@@ -44,7 +51,7 @@ public struct TopologyError: Error, Hashable, Sendable, CustomStringConvertible 
 
 /// The description of a node, from which each task creates an instance.
 struct NodeDefinition: Sendable {
-    /// A source in one task, with the factory of a reader for one of its topics.
+    /// The instance of a source in one task. `makeReader` creates the reader for one of the source's topics.
     typealias Source = (
         context: ProcessingContext, makeReader: (_ topic: String) -> SourceReader
     )
@@ -53,7 +60,7 @@ struct NodeDefinition: Sendable {
     enum Role: Sendable {
         case source(SourceTopics, SourceOffsetReset?, make: @Sendable (TaskContext) -> Source)
         case processor(make: @Sendable (TaskContext, (any ProcessorWrapper)?) throws -> Step)
-        /// The topic is nil if the sink has a topic extractor.
+        /// A sink. Its topic is nil if the sink has a topic extractor.
         case sink(
             topic: String?, make: @Sendable (TaskContext, _ topic: String?) -> any AnyProcessorNode)
     }

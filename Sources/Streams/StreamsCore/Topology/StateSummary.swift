@@ -1,6 +1,6 @@
 internal import StreamsState
 
-/// The names under which a topology keeps state: its stores and its repartition topics.
+/// The names of a topology's stores and repartition topics, which identify its persistent state.
 ///
 /// Generated names contain the position of their operator, so adding an operator can rename every later store. The new
 /// store would start empty. The runtime saves this summary and rejects a start that would abandon state.
@@ -19,7 +19,7 @@ package struct StateSummary: Hashable, Sendable {
             .sorted()
     }
 
-    /// Parses `text`. Returns nil if it has another format.
+    /// Parses a saved summary. Returns nil if `text` does not start with the expected header.
     package init?(text: String) {
         let all = text.split(separator: "\n").map(String.init)
         guard all.first == Self.header else { return nil }

@@ -13,18 +13,19 @@ public import StreamsState
 ///
 /// A parent must be added before its children, so the graph has no cycles.
 public struct Topology: Sendable {
-    /// The decorator of all processors.
+    /// The wrapper that decorates every processor of the topology (KIP-1112).
     public var processorWrapper: (any ProcessorWrapper)?
 
     private(set) var nodes: [NodeDefinition] = []
     private(set) var stores: [String: ErasedStoreDefinition] = [:]
     /// For each global store, the name of its source.
     private(set) var globalSources: [String: String] = [:]
-    /// For each store that is restored from an input topic, that topic.
+    /// The input topic of each store that uses an input topic as its changelog.
     private(set) var sourceChangelogs: [String: String] = [:]
     private(set) var internalTopics: [String: (partitions: Int32?, configs: [String: String])] = [:]
     private(set) var copartitionedSources: [[String]] = []
 
+    /// Creates an empty topology.
     public init() {}
 
     // MARK: Sources
@@ -32,6 +33,7 @@ public struct Topology: Sendable {
     package var sourceNames: [String] { nodes.filter { $0.sourceTopics != nil }.map(\.name) }
 
     /// Adds a source. An `offsetReset` or a `timestampExtractor` that is nil defaults to the application's setting.
+    /// - Throws: ``TopologyError`` if the name is taken, or a topic is invalid or already has a source.
     @discardableResult
     public mutating func addSource<Key, Value>(
         _ name: String, topics: SourceTopics, key: Serde<Key>, value: Serde<Value>,
@@ -62,6 +64,7 @@ public struct Topology: Sendable {
     // MARK: Processors
 
     /// Adds a processor and connects `stores` to it. Each task calls `make` once.
+    /// - Throws: ``TopologyError`` if the name is taken, or a parent or a store is invalid.
     @discardableResult
     public mutating func addProcessor<P: Processor, Key, Value>(
         _ name: String, parents: [TopologyNode<P.Key, P.Value>],
@@ -86,6 +89,7 @@ public struct Topology: Sendable {
     }
 
     /// Adds a processor that cannot change keys, and connects `stores` to it. Each task calls `make` once.
+    /// - Throws: ``TopologyError`` if the name is taken, or a parent or a store is invalid.
     @discardableResult
     public mutating func addFixedKeyProcessor<P: FixedKeyProcessor, Value>(
         _ name: String, parents: [TopologyNode<P.Key, P.Value>],
@@ -101,6 +105,7 @@ public struct Topology: Sendable {
     // MARK: Sinks
 
     /// Adds a sink that writes to `topic`. Without a partitioner, records are partitioned by the hash of their key.
+    /// - Throws: ``TopologyError`` if the name is taken, or a parent or the topic name is invalid.
     public mutating func addSink<Key, Value>(
         _ name: String, topic: String, parents: [TopologyNode<Key, Value>], key: Serde<Key>,
         value: Serde<Value>,
@@ -116,6 +121,7 @@ public struct Topology: Sendable {
     }
 
     /// Adds a sink that chooses a topic for each record (KIP-303). The topics must exist.
+    /// - Throws: ``TopologyError`` if the name is taken, or a parent is invalid.
     public mutating func addSink<Key, Value>(
         _ name: String, parents: [TopologyNode<Key, Value>], key: Serde<Key>, value: Serde<Value>,
         partitioner: StreamPartitioner<Key, Value>? = nil,
@@ -145,6 +151,7 @@ public struct Topology: Sendable {
     // MARK: Stores
 
     /// Adds a store and connects it to `processors`. Adding the same definition again has no effect.
+    /// - Throws: ``TopologyError`` if the definition is invalid, or a different store has the same name.
     public mutating func addStore(
         _ definition: any AnyStoreDefinition, connectedTo processors: [String] = []
     )
@@ -176,6 +183,7 @@ public struct Topology: Sendable {
     }
 
     /// Gives a processor access to stores. Processors that share a store belong to the same sub-topology.
+    /// - Throws: ``TopologyError`` if the processor or a store does not exist, or a store is global.
     public mutating func connect(processor: String, toStores names: [String]) throws(TopologyError)
     {
         guard let index = nodes.lastIndex(where: { $0.name == processor }),
@@ -199,6 +207,7 @@ public struct Topology: Sendable {
 
     /// Adds a store that holds all partitions of `topic` on every instance. The processor that `make` returns is its
     /// only writer, and also runs when the store is restored.
+    /// - Throws: ``TopologyError`` if a name is taken, or the topic already has a source.
     public mutating func addGlobalStore<P: Processor>(
         _ store: any AnyStoreDefinition, names: (source: String, processor: String), topic: String,
         key: Serde<P.Key>, value: Serde<P.Value>,
@@ -219,6 +228,7 @@ public struct Topology: Sendable {
 
     /// Restores a key-value or versioned store from an input topic instead of a changelog of its own (KIP-295,
     /// KIP-813). The store's processor must write each record of the topic unchanged.
+    /// - Throws: ``TopologyError`` if the store or a source for the topic has not been added.
     public mutating func useSourceTopic(_ topic: String, asChangelogOf store: String)
         throws(TopologyError)
     {
@@ -236,6 +246,7 @@ public struct Topology: Sendable {
 
     /// Declares a repartition topic. Sources and sinks refer to it by `name`, and its real name is
     /// `<application ID>-<name>`. If `partitions` is nil, the count follows from the upstream topics.
+    /// - Throws: ``TopologyError`` if the name or the partition count is invalid.
     public mutating func addRepartitionTopic(
         _ name: String, partitions: Int32? = nil, configs: [String: String] = [:]
     )
@@ -249,6 +260,7 @@ public struct Topology: Sendable {
     }
 
     /// Requires that the topics of the named sources have the same partition count, as a join does.
+    /// - Throws: ``TopologyError`` if a name does not refer to a source.
     public mutating func copartition(sources: [String]) throws(TopologyError) {
         for name in sources
         where !nodes.contains(where: { $0.name == name && $0.sourceTopics != nil }) {

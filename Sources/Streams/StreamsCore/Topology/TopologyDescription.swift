@@ -2,29 +2,42 @@ internal import StreamsState
 
 /// The structure of a topology. It prints in the format of Kafka's `Topology.describe()`.
 public struct TopologyDescription: Hashable, Sendable, CustomStringConvertible {
+    /// The description of one source, processor or sink.
     public struct Node: Hashable, Sendable {
+        /// The role of a node, with the topics or stores that it uses.
         public enum Kind: Hashable, Sendable {
+            /// A source that reads these topics.
             case source(SourceTopics)
+            /// A processor that is connected to these stores.
             case processor(stores: [String])
-            /// The topic is nil if the sink chooses one for each record.
+            /// A sink that writes to this topic. The topic is nil if the sink chooses a topic for each record.
             case sink(topic: String?)
         }
 
+        /// The unique name of the node in its topology.
         public let name: String
+        /// The role of the node, with the topics or stores that it uses.
         public let kind: Kind
+        /// The names of the nodes from which this node receives records.
         public fileprivate(set) var predecessors: [String] = []
+        /// The names of the nodes to which this node forwards records.
         public fileprivate(set) var successors: [String] = []
     }
 
     /// A sub-topology, or the source and processor of a global store.
     public struct Group: Hashable, Sendable {
+        /// The ID of the sub-topology, which is the first part of its task IDs.
         public let id: Int
+        /// True if these nodes update a global store.
         public let isGlobal: Bool
+        /// The nodes of the sub-topology, in the order in which Kafka prints them.
         public let nodes: [Node]
     }
 
+    /// The sub-topologies and global stores, in the order of their IDs.
     public let groups: [Group]
 
+    /// The topology in the text format of Kafka's `Topology.describe()`.
     public var description: String {
         var text = "Topologies:\n "
         for group in groups {
@@ -40,7 +53,8 @@ public struct TopologyDescription: Hashable, Sendable, CustomStringConvertible {
     public var mermaid: String {
         var identifiers: [String: String] = [:]
         var lines = ["flowchart TD"]
-        // Declares a vertex on first use. Names can contain any character, so identifiers are generated.
+        // Returns the identifier of a vertex, and declares the vertex on first use. Names can contain any character, so
+        // identifiers are generated.
         func vertex(_ label: String, _ open: String, _ close: String) -> String {
             if let known = identifiers[open + label] { return known }
             let identifier = "n\(identifiers.count)"
@@ -102,8 +116,8 @@ extension Topology {
             })
     }
 
-    /// Orders nodes as Kafka does: by the number of paths that start at them, then by name. Kafka orders a node's
-    /// neighbours while it is still counting, so the order in which the edges are visited matters.
+    /// Orders nodes as Kafka does: by the number of paths that start at them, then by name. Kafka sorts a node's
+    /// neighbours before it has counted all paths, so the order in which the edges are visited matters.
     private static func describe(_ definitions: [NodeDefinition]) -> [TopologyDescription.Node] {
         var nodes: [String: TopologyDescription.Node] = [:]
         var parents: [String: [String]] = [:]

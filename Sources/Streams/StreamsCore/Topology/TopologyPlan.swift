@@ -1,10 +1,10 @@
-/// A topology for one application ID, divided into sub-topologies. All topic names are the real ones.
+/// A topology for one application ID, divided into sub-topologies. Internal topic names include the application ID.
 package struct TopologyPlan: Sendable {
-    /// The sub-topologies that have tasks, in the order of their IDs. Global stores also use up IDs.
+    /// The sub-topologies that have tasks, in the order of their IDs. Each global store also occupies an ID.
     package let subtopologies: [Subtopology]
-    /// The nodes of all global stores, or nil if there is none.
+    /// The nodes of all global stores, or nil if the topology has no global store.
     package let global: Subtopology?
-    /// All of `subtopologies` as one, which the test driver runs in a single task as Kafka's does.
+    /// All sub-topologies merged into one, which the test driver runs in a single task, as Kafka's test driver does.
     package let merged: Subtopology
 
     package init(_ topology: Topology, applicationID: String) throws(TopologyError) {
@@ -40,10 +40,10 @@ package struct TopologyPlan: Sendable {
     }
 }
 
-/// A topic that belongs to the application.
+/// A repartition or changelog topic, which the brokers create for the application.
 package struct InternalTopic: Hashable, Sendable {
     package let name: String
-    /// Nil if the partition count follows from the topology.
+    /// The explicit partition count, or nil if the group coordinator derives the count from the source topics.
     package let partitions: Int32?
     package let configs: [String: String]
 }
@@ -135,7 +135,7 @@ package struct Subtopology: Sendable {
         "segment.bytes": "52428800",
     ]
 
-    /// Merges the groups that share a source. Each element of a result is one topic or one pattern.
+    /// Merges the copartition groups that share a source. Each element of a result is one topic or one pattern.
     private static func copartitionGroups(_ declared: [[String]], in nodes: [NodeDefinition])
         -> [[SourceTopics]]
     {

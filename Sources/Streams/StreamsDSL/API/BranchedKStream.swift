@@ -37,8 +37,8 @@ public struct BranchedKStream<Key, Value> {
         splitter = source.continued(by: node, serdes: source.serdes)
     }
 
-    /// Adds a branch for the records that `accepts` selects. It receives no tombstones. `named` is appended to the
-    /// name of the split.
+    /// Adds a branch for the records that `accepts` selects. The branch receives no tombstones. `named` is appended to
+    /// the name of the split.
     public func branch(
         named: String? = nil, _ accepts: @escaping @Sendable (Key?, Value) throws -> Bool
     )

@@ -26,7 +26,7 @@ public struct CogroupedKStream<Key, Aggregate> {
     fileprivate let initial: @Sendable () -> Aggregate
     fileprivate var members: [any CogroupMember<Key, Aggregate>]
 
-    /// Adds a stream.
+    /// Adds another grouped stream to the cogroup, with the function that adds its values to the aggregate.
     public func cogroup<Value>(
         _ group: KGroupedStream<Key, Value>,
         _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?

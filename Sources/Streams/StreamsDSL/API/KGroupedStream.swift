@@ -26,8 +26,8 @@ extension KStream {
 
 /// A stream whose records are grouped by key, ready to be aggregated into a table.
 ///
-/// Aggregations drop records that have no key or no value. The timestamp of an aggregate is that of its latest
-/// record. `as` configures the store, and `named` names the processor.
+/// Aggregations drop records that have no key or no value. An aggregate has the timestamp of its latest record. `as`
+/// configures the store, and `named` names the processor.
 public struct KGroupedStream<Key, Value> {
     let input: KStream<Key, Value>
     let name: String?
@@ -68,7 +68,7 @@ public struct KGroupedStream<Key, Value> {
             keyed, keyed.handler, .folding(from: initial, add), as: materialized, named: named)
     }
 
-    /// Aggregates in time windows.
+    /// Groups the records of each key into time windows for a following aggregation.
     ///
     ///     clicks.groupByKey().windowed(by: .tumbling(.seconds(60), grace: .seconds(5))).count()
     public func windowed(by windows: TimeWindows, emit: EmitStrategy = .onUpdate)
@@ -77,7 +77,7 @@ public struct KGroupedStream<Key, Value> {
         TimeWindowedKStream(group: self, kind: TimeWindowAggregation(windows: windows, emit: emit))
     }
 
-    /// Aggregates in sessions.
+    /// Groups the records of each key into sessions for a following aggregation.
     ///
     ///     clicks.groupByKey().sessions(by: .inactivity(.seconds(1800))).count()
     public func sessions(by windows: SessionWindows, emit: EmitStrategy = .onUpdate)
@@ -86,7 +86,7 @@ public struct KGroupedStream<Key, Value> {
         SessionWindowedKStream(group: self, kind: SessionAggregation(windows: windows, emit: emit))
     }
 
-    /// Kafka's `count(Materialized)` takes an additional number if the store has no name.
+    /// Advances the name counter if the store has no name, because Kafka's `count(Materialized)` does so.
     fileprivate func skipNumberOfUnnamedCount(_ materialized: Materialized<Key, Int64>?) {
         if let materialized, materialized.name == nil { input.graph.storeName("") }
     }
@@ -135,9 +135,9 @@ public struct KGroupedStream<Key, Value> {
     }
 }
 
-/// A grouped stream that is aggregated in time windows. The store's keys are those of the stream.
+/// A grouped stream that is aggregated in time windows. The store uses the stream's keys.
 ///
-/// Except in sliding windows, a tombstone is an event: it is counted, and it causes an update of its windows.
+/// Except in sliding windows, the aggregation counts a tombstone like any other record and updates its windows.
 public struct TimeWindowedKStream<Key, Value> {
     fileprivate let group: KGroupedStream<Key, Value>
     fileprivate let kind: TimeWindowAggregation<Key>
@@ -172,9 +172,9 @@ public struct TimeWindowedKStream<Key, Value> {
     }
 }
 
-/// A grouped stream that is aggregated in sessions. When sessions merge, the table deletes the old ones.
+/// A grouped stream that is aggregated in sessions. When sessions merge, the table deletes the original sessions.
 ///
-/// A tombstone is an event: it is counted, and it extends its session.
+/// The aggregation counts a tombstone like any other record, and the tombstone extends its session.
 public struct SessionWindowedKStream<Key, Value> {
     fileprivate let group: KGroupedStream<Key, Value>
     fileprivate let kind: SessionAggregation<Key>

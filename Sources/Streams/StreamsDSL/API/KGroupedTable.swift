@@ -4,8 +4,8 @@ import StreamsState
 
 extension KTable {
     /// Groups the rows by a new key, through a repartition topic. `select` returns a row's group and the value to
-    /// aggregate. A row for which either is nil belongs to no group. `named` names the repartition topic, and all
-    /// aggregations of the group then share it.
+    /// aggregate. A row belongs to no group if the group or the value is nil. `named` names the repartition topic, and
+    /// all aggregations of the group then share it.
     ///
     ///     employees.groupBy { _, employee in (employee.team, employee.salary) }.reduce(add: +, subtract: -)
     public func groupBy<NewKey, NewValue>(
@@ -28,7 +28,7 @@ extension KTable {
         return KGroupedTable(graph: graph, node: next, serdes: serdes, name: named, topics: topics)
     }
 
-    /// Returns the processor that moves a row from its old group to its new one (Kafka's `KTableRepartitionMap`).
+    /// Returns the processor that moves a row from its old group to its new group (Kafka's `KTableRepartitionMap`).
     private static func regroup<NewKey, NewValue>(
         _ context: ProcessorContext<NewKey, Change<NewValue>>, keys: TopicSerde<NewKey>,
         isVersioned: Bool, _ select: @escaping (Key, Value) throws -> (NewKey?, NewValue?)
@@ -65,7 +65,7 @@ private final class GroupTopics {
 }
 
 /// A table whose rows are grouped by a new key. When a row changes, an aggregation subtracts its old value and then
-/// adds its new one.
+/// adds its new value.
 public struct KGroupedTable<Key, Value> {
     fileprivate let graph: LogicalGraph
     fileprivate let node: GraphNode

@@ -47,11 +47,11 @@ extension KStream {
 
     // MARK: Tables
 
-    /// Joins each record with the row of its key, and drops the records that have none. A versioned table is read
-    /// as of the record's timestamp.
+    /// Joins each record with the row of its key, and drops the records without a matching row. A versioned table is
+    /// read as of the record's timestamp.
     ///
-    /// `grace` delays and orders the records, so that late updates of the table are seen (KIP-923). It needs a
-    /// versioned table with at least that much history. The serdes apply to this stream.
+    /// `grace` delays and orders the records, so that late updates of the table are seen (KIP-923). A grace period
+    /// needs a versioned table whose history retention is at least as long. The serdes apply to this stream.
     public func join<Row, Result>(
         table: KTable<Key, Row>, grace: Duration? = nil, named: String? = nil,
         key: Serde<Key>? = nil, value: Serde<Value>? = nil,
@@ -64,7 +64,7 @@ extension KStream {
             }
     }
 
-    /// Joins each record with the row of its key, or with nil if there is none.
+    /// Joins each record with the row of its key, or with nil if no row matches.
     public func leftJoin<Row, Result>(
         table: KTable<Key, Row>, grace: Duration? = nil, named: String? = nil,
         key: Serde<Key>? = nil, value: Serde<Value>? = nil,
@@ -74,8 +74,8 @@ extension KStream {
             .joinTable(table, isLeftJoin: true, grace: grace, named: named, joiner)
     }
 
-    /// Joins each record with the row of a global table that `tableKey` selects, and drops the records that have
-    /// none. The stream is not repartitioned.
+    /// Joins each record with the row of a global table that `tableKey` selects, and drops the records without a
+    /// matching row. The stream is not repartitioned.
     public func join<TableKey, Row, Result>(
         global table: GlobalKTable<TableKey, Row>,
         on tableKey: @escaping @Sendable (Key?, Value) throws -> TableKey?, named: String? = nil,
@@ -86,7 +86,7 @@ extension KStream {
         }
     }
 
-    /// Joins each record with the row of a global table that `tableKey` selects, or with nil if there is none.
+    /// Joins each record with the row of a global table that `tableKey` selects, or with nil if no row matches.
     public func leftJoin<TableKey, Row, Result>(
         global table: GlobalKTable<TableKey, Row>,
         on tableKey: @escaping @Sendable (Key?, Value) throws -> TableKey?, named: String? = nil,
@@ -147,7 +147,7 @@ extension KStream {
         on tableKey: @escaping @Sendable (Key?, Value) throws -> TableKey?, named: String?,
         _ joiner: @escaping @Sendable (Key?, Value, Row?) throws -> Result?
     ) -> KStream<Key, Result> {
-        // Kafka uses this prefix for inner joins too.
+        // Kafka uses the LEFTJOIN prefix for inner joins with a global table too.
         let name = graph.name("KSTREAM-LEFTJOIN-", given: named)
         let join = StreamTableJoin<Key, Value, TableKey, Row, Result>(
             table: .store(table.storeName, history: nil), isLeftJoin: isLeftJoin,

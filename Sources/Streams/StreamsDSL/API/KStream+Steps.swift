@@ -4,7 +4,7 @@ public import StreamsCore
 final class SharedRepartition {
     private var node: GraphNode?
 
-    /// Takes the numbers of a new node in any case, as Kafka does. Returns the previous node if `isShared`.
+    /// Returns a new node, or the previous node if `isShared`. As in Kafka, the name counter advances in both cases.
     func node<Key, Value>(
         for topic: Repartition<Key, Value>, isShared: Bool, in graph: LogicalGraph
     )

@@ -4,8 +4,8 @@ public import StreamsState
 
 /// An unbounded sequence of independent records.
 ///
-/// A record may have no key, so the closures of stateless operators receive an optional key. A record without a
-/// value is a tombstone, and closures never receive one:
+/// A record may have no key, so the closures of stateless operators receive an optional key. A record without a value
+/// is a tombstone, and closures never receive tombstones:
 ///
 /// - `filter`, `peek`, `mapValues` and `flatMapValues` pass a tombstone on unchanged.
 /// - `map`, `flatMap`, `selectKey`, `groupBy` and `forEach` drop it.
@@ -82,7 +82,8 @@ public struct KStream<Key, Value> {
         }
     }
 
-    /// Replaces each record with the returned ones. A later aggregation or join repartitions the stream.
+    /// Replaces each record with the records that `transform` returns. A later aggregation or join repartitions the
+    /// stream.
     @inlinable
     public func flatMap<NewKey, NewValue>(
         named: String? = nil,
@@ -108,7 +109,7 @@ public struct KStream<Key, Value> {
         }
     }
 
-    /// Calls `action` with each record and passes the record on. After a failure, it can see a record again.
+    /// Calls `action` with each record and passes the record on. After a failure, `action` can receive a record again.
     public func peek(
         named: String? = nil, _ action: @escaping @Sendable (Key?, Value) throws -> Void
     )
@@ -117,7 +118,7 @@ public struct KStream<Key, Value> {
         withNulls.peek(named: named) { key, value in if let value { try action(key, value) } }
     }
 
-    /// Calls `action` with each record. After a failure, it can see a record again.
+    /// Calls `action` with each record. After a failure, `action` can receive a record again.
     public func forEach(
         named: String? = nil, _ action: @escaping @Sendable (Key?, Value) throws -> Void
     ) {

@@ -24,7 +24,7 @@ extension KTable {
         }.build(as: materialized)
     }
 
-    /// Joins each row with the row of `other` that `foreignKey` selects, or with nil if there is none.
+    /// Joins each row with the row of `other` that `foreignKey` selects, or with nil if no row matches.
     public func leftJoin<ForeignKey, Other, Result>(
         foreign other: KTable<ForeignKey, Other>,
         on foreignKey: @escaping @Sendable (Key, Value) throws -> ForeignKey?,
@@ -39,7 +39,7 @@ extension KTable {
     }
 }
 
-/// The construction of the operators of a foreign-key join, which takes 14 numbers.
+/// The builder of the operators of a foreign-key join. It advances the name counter 14 times, as Kafka does.
 private struct ForeignKeyJoinBuilder<Key, Value, ForeignKey, Other, Result> {
     private let left: KTable<Key, Value>
     private let right: KTable<ForeignKey, Other>

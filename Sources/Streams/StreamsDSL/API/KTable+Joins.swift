@@ -15,7 +15,7 @@ extension KTable {
         }
     }
 
-    /// Joins each row of this table with the row of its key in `other`, or with nil if there is none.
+    /// Joins each row of this table with the row of its key in `other`, or with nil if no row matches.
     public func leftJoin<Other, Result>(
         _ other: KTable<Key, Other>, as materialized: Materialized<Key, Result>? = nil,
         named: String? = nil, _ joiner: @escaping @Sendable (Key, Value, Other?) throws -> Result?

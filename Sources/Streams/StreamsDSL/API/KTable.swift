@@ -5,7 +5,7 @@ public import StreamsState
 /// A table that changes over time. Each update replaces or deletes the row of one key.
 ///
 /// Closures receive only rows that exist, and a closure that returns nil deletes the row. With `as`, a named store
-/// keeps the result. Without one, joins compute the result from the input table for each lookup.
+/// keeps the result. Without a store, joins compute the result from the input table for each lookup.
 public struct KTable<Key, Value> {
     let graph: LogicalGraph
     let node: GraphNode
@@ -15,7 +15,7 @@ public struct KTable<Key, Value> {
     /// The name under which the table's store can be queried, or nil if it has none.
     public let storeName: String?
     let output: TableOutput
-    /// Returns the table's view. This materializes the source tables that the view reads.
+    /// Returns the view through which joins look up rows. The call materializes the source tables that the view reads.
     let view: () -> TableView<Key, Value>
     /// Prepares the upstream operators to supply old values. Returns false if that needs a store and `force` is false.
     let provideOldValues: (_ force: Bool) -> Bool
@@ -27,7 +27,7 @@ public struct KTable<Key, Value> {
         return output.sendsOldValues
     }
 
-    /// Keeps the rows for which `isIncluded` returns true. An update that it rejects deletes the row.
+    /// Keeps the rows for which `isIncluded` returns true. An update that the predicate rejects deletes the row.
     public func filter(
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
         _ isIncluded: @escaping @Sendable (Key, Value) throws -> Bool
@@ -68,9 +68,9 @@ public struct KTable<Key, Value> {
         }
     }
 
-    /// Replaces values with a function that can use stores. Each task calls `make` to create the function, which
-    /// also receives deletions. Name the store with `as` if the function has side effects. Otherwise it also runs
-    /// for old values and for the lookups of joins.
+    /// Replaces values with a function that can use stores. Each task calls `make` to create the function, which also
+    /// receives deletions. Name the store with `as` if the function has side effects. Without a store, the function
+    /// also runs for old values and for the lookups of joins.
     public func transformValues<NewValue>(
         stores: [any AnyStoreDefinition] = [], as materialized: Materialized<Key, NewValue>? = nil,
         named: String? = nil,
@@ -103,7 +103,7 @@ public struct KTable<Key, Value> {
         skipsEmptyUpdates: Bool = false,
         _ make: @escaping DerivedTable<Key, Value, NewValue>.Factory
     ) -> KTable<Key, NewValue> {
-        // As in Kafka, settings without a name create no store, but all operators except one take a number for it.
+        // As in Kafka, unnamed settings create no store, but advance the name counter except in `transformValues`.
         if let materialized, materialized.name == nil, prefix != Self.transformPrefix {
             graph.storeName(prefix)
         }
@@ -116,7 +116,7 @@ public struct KTable<Key, Value> {
         let next = graph.add(name, after: [node]) { [input = node] topology, node in
             let owned = try store.map { [try $0.tableDefinition()] } ?? []
             let sendsOld = output.sendsOldValues
-            // A versioned table needs every deletion, because each one is a version.
+            // A versioned table needs every deletion, because each deletion is a version.
             let skipsEmpty = skipsEmptyUpdates && sendsOld && !input.isVersioned
             try topology.addOperator(name, parents: node.parentNames, stores: owned + stores) {
                 try derived.handler($0, sendsOldValues: sendsOld, skipsEmptyUpdates: skipsEmpty)
@@ -135,12 +135,13 @@ public struct KTable<Key, Value> {
     }
 }
 
-/// The settings of a table's processor that operators added later can change.
+/// The output settings of a table's processor. Downstream operators can change them until the topology is built.
 final class TableOutput {
     var sendsOldValues = false
 }
 
-/// A table that is built from a stream of records (Kafka's `KTableSource`). It has a store only if one is needed.
+/// A table that is built from a stream of records (Kafka's `KTableSource`). The table has a store only if the store is
+/// named or an operator needs it.
 final class SourceTable<Key, Value> {
     private(set) var isMaterialized: Bool
     private let store: StoreSpec<Key, Value>

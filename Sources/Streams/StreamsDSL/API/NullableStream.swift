@@ -56,7 +56,7 @@ public struct NullableStream<Key, Value> {
         }
     }
 
-    /// Replaces each record with the returned ones.
+    /// Replaces each record with the records that `transform` returns.
     @inlinable
     public func flatMap<NewKey, NewValue>(
         named: String? = nil,

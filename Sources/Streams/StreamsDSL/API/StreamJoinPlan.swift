@@ -19,7 +19,7 @@ struct StreamJoinPlan<Key, Left, Right> {
     private let changelog: Changelog
     private let isInMemory: Bool
 
-    /// Takes five numbers.
+    /// Generates the join's names, which advances the name counter five times.
     init(
         type: JoinType, window: JoinWindow, settings: StreamJoined<Key, Left, Right>,
         graph: LogicalGraph

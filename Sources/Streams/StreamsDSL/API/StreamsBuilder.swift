@@ -13,20 +13,21 @@ public import StreamsState
 ///         .to("word-counts")
 ///     let topology = try builder.build()
 ///
-/// A serde that is not passed to an operator is inherited from its input, or else is the `DefaultSerdeProviding`
-/// serde of its type. Operators never throw. ``build()`` reports the first mistake.
+/// A serde that is not passed to an operator is inherited from its input, or else is the `DefaultSerdeProviding` serde
+/// of its type. Operators never throw. ``build()`` throws the first error.
 ///
 /// The same calls in the same order give the same processor, store and topic names as in Kafka Streams. Generated
 /// names contain a counter, so name all stores and repartition topics of a topology that will change.
 public final class StreamsBuilder {
     private let graph: LogicalGraph
 
+    /// Creates a builder that has no operators yet.
     public init(_ options: StreamsBuilderOptions = StreamsBuilderOptions()) {
         graph = LogicalGraph(options: options)
     }
 
-    /// Reads topics as a stream. An `offsetReset` or a `timestampExtractor` that is nil defaults to the
-    /// application's setting. Streams that read the same topics share the source and the serdes of the first one.
+    /// Reads topics as a stream. An `offsetReset` or a `timestampExtractor` that is nil defaults to the application's
+    /// setting. Streams that read the same topics share the first stream's source and serdes.
     public func stream<Key, Value>(
         _ topics: SourceTopics, key: Serde<Key>? = nil, value: Serde<Value>? = nil,
         named: String? = nil, offsetReset: SourceOffsetReset? = nil,
@@ -114,7 +115,8 @@ public final class StreamsBuilder {
 
     /// Returns the topology. No operator may be added afterwards.
     ///
-    /// - Throws: The first mistake in the definition, such as a missing serde, a duplicate name or an invalid window.
+    /// - Throws: A `TopologyError` for the first problem, such as a missing serde, a duplicate name or an invalid
+    /// window.
     public func build() throws(TopologyError) -> Topology {
         do {
             return try graph.build()
@@ -138,7 +140,7 @@ public struct GlobalKTable<Key, Value>: Sendable {
 }
 
 extension LogicalGraph {
-    /// Applies the defaults to the settings of a store. A store without a name takes a number.
+    /// Applies the defaults to the settings of a store. A store without a name gets a generated name.
     func store<Key, Value>(
         _ settings: Materialized<Key, Value>?, inheriting serdes: Serdes<Key, Value>, prefix: String
     ) -> StoreSpec<Key, Value> {

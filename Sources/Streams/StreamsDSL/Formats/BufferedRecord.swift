@@ -6,7 +6,7 @@ import StreamsState
 /// The layout is `record context ‖ prior ‖ old ‖ new ‖ buffer time`.
 struct BufferedRecord {
     var context: RecordContext
-    /// The value that downstream operators last saw.
+    /// The value that was last forwarded to downstream operators.
     var prior: [UInt8]?
     var old: [UInt8]?
     var new: [UInt8]?

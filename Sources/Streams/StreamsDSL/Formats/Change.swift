@@ -47,7 +47,7 @@ struct Change<Value> {
         return bytes + [UInt8(rest)]
     }
 
-    /// Returns nil if the number is truncated, too long or negative.
+    /// Removes and decodes a zigzag varint. Returns nil if the varint is truncated, too long or negative.
     private static func takeVarint(_ bytes: inout ArraySlice<UInt8>) -> Int? {
         var zigzag = 0
         for shift in stride(from: 0, through: 28, by: 7) {

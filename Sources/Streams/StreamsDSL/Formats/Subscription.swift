@@ -46,7 +46,7 @@ struct Subscription {
 struct SubscriptionResponse<Value> {
     var hash: [UInt8]?
     var value: Value?
-    /// The destination of the response. It is not serialized.
+    /// The partition of the left table to which the response is sent. This field is not serialized.
     var primaryPartition: Int32?
 
     static func serde(_ inner: Serde<Value>) -> Serde<SubscriptionResponse> {

@@ -50,7 +50,7 @@ extension Serde {
         return serde
     }
 
-    /// Returns the partitioner that a sink uses by default for keys of this serde, or nil for the producer's.
+    /// Returns the partitioner that a sink uses by default for keys of this serde, or nil for the producer's default.
     func defaultPartitioner<RecordValue>() -> StreamPartitioner<Value, RecordValue>? {
         guard unpartitionedSuffix > 0 else { return nil }
         return .hashing { topic, key in

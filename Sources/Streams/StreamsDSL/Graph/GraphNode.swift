@@ -13,7 +13,7 @@ final class GraphNode {
         static let acceptsNullKeys = Traits(rawValue: 8)
     }
 
-    /// The kind of an operator, as far as it matters to the optimizer.
+    /// The kinds of operators that the optimizer distinguishes.
     enum Role {
         case processor
         case source(SourceTopics, SourceOffsetReset?)
@@ -32,7 +32,7 @@ final class GraphNode {
     var role = Role.processor
     /// The type of the operator's output records, if the optimizer needs it.
     var outputType: ObjectIdentifier?
-    /// The position in the order in which operators are written.
+    /// The operator's position in the order in which operators are added to the topology.
     var priority = 0
     /// Whether the operator's table is versioned, or nil if it inherits this from its parents.
     var isOutputVersioned: Bool?
@@ -55,7 +55,7 @@ final class GraphNode {
         isOutputVersioned ?? (!parents.isEmpty && parents.allSatisfy(\.isVersioned))
     }
 
-    /// The largest grace period of the nearest windowed aggregations, or nil if some input has none.
+    /// The largest grace period of the nearest windowed aggregations, or nil if an input is not windowed.
     var inheritedGrace: Int64? {
         if let grace { return grace }
         let inherited = parents.compactMap(\.inheritedGrace)
@@ -100,7 +100,7 @@ final class GraphNode {
 typealias RecordHandler<Key, Value> = (StreamRecord<Key, Value>) throws -> Void
 
 extension Topology {
-    /// Adds a processor that owns `stores` and reads the existing stores `reading`.
+    /// Adds a processor that owns `stores`, and connects it to the existing stores that `reading` names.
     mutating func addOperator<Key, Value, NewKey, NewValue>(
         _ name: String, parents: [String], stores: [any AnyStoreDefinition] = [],
         reading: [String] = [],

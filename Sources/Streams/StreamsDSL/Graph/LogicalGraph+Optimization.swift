@@ -1,7 +1,7 @@
 import StreamsCore
 
 extension LogicalGraph {
-    /// The repartition nodes that can be replaced by one that directly follows `origin`.
+    /// A group of repartition nodes that a single node directly after `origin` can replace.
     private typealias Candidate = (origin: GraphNode, repartitions: [GraphNode])
 
     /// Rewrites the graph in the same order as Kafka does, because the result determines the internal topics.

@@ -2,11 +2,11 @@ import StreamsCore
 
 /// The operators of one builder, and the counter for their names (Kafka's `InternalStreamsBuilder`).
 ///
-/// Names end up in internal topics, so every operator must take the same numbers in the same order as in Kafka.
+/// Generated names become part of internal topic names, so every operator must advance the counter as in Kafka.
 final class LogicalGraph {
     let options: StreamsBuilderOptions
     let root = GraphNode("root") { _, _ in }
-    /// All operators in the order of their creation, including those that the optimizer has removed.
+    /// All operators in the order of their creation, including operators that the optimizer has removed.
     private(set) var nodes: [GraphNode] = []
     /// The names of the sources that must have the same partition count.
     private var copartitionGroups: [[String]] = []
@@ -25,7 +25,7 @@ final class LogicalGraph {
 
     // MARK: Names
 
-    /// Takes the next number. Returns `given` with `suffix`, or `prefix` and the number if `given` is nil.
+    /// Advances the name counter. Returns `given` with `suffix`, or `prefix` with the counter if `given` is nil.
     @discardableResult
     func name(_ prefix: String, given: String? = nil, suffix: String = "") -> String {
         let digits = String(nextNumber)
@@ -41,7 +41,7 @@ final class LogicalGraph {
 
     // MARK: Construction
 
-    /// Records a mistake, which `build` throws.
+    /// Records an error in the topology. `build` throws the first recorded error.
     func fail(_ message: String) { firstError = firstError ?? TopologyError(message) }
 
     func require(_ condition: Bool, _ message: @autoclosure () -> String) {

@@ -11,7 +11,7 @@ struct Repartition<Key, Value> {
     /// True if the user requested the topic, so that the optimizer must keep it.
     var isExplicit = false
 
-    /// Takes three numbers, and returns a node without parents for the filter, the sink and the source.
+    /// Returns a node without parents for the topic's filter, sink and source. The name counter advances three times.
     func makeNode(in graph: LogicalGraph) -> GraphNode {
         let topic = baseName.hasSuffix("-repartition") ? baseName : baseName + "-repartition"
         let given = hasGeneratedName ? nil : topic

@@ -5,9 +5,9 @@ import StreamsState
 
 /// The functions of a count, a reduction or an aggregation of a stream.
 struct Aggregator<Key, Value, Aggregate>: Sendable {
-    /// Returns nil for a reduction.
+    /// Returns the initial aggregate, or nil for a reduction, which starts with its first value.
     var initial: @Sendable () throws -> Aggregate?
-    /// Adds a value. The value is nil for a tombstone, and a result of nil deletes the aggregate.
+    /// Adds a value to an aggregate. The value is nil for a tombstone, and a result of nil deletes the aggregate.
     var add: @Sendable (Key, Value?, Aggregate?) throws -> Aggregate?
     /// Combines the aggregates of two sessions.
     var merge: @Sendable (Key, Aggregate, Aggregate) throws -> Aggregate = { _, _, later in later }

@@ -9,7 +9,7 @@ struct DerivedTable<Key, Value, NewValue>: Sendable {
     let store: StoreSpec<Key, NewValue>?
     let make: Factory
 
-    /// With `skipsEmptyUpdates`, the deletion of a row that does not exist is not forwarded.
+    /// Returns the table's processor. With `skipsEmptyUpdates`, it does not forward the deletion of an absent row.
     func handler(
         _ context: ProcessorContext<Key, Change<NewValue>>, sendsOldValues: Bool,
         skipsEmptyUpdates: Bool

@@ -148,14 +148,14 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
         }
     }
 
-    /// Returns the start of the store's keys for one foreign key. The primary key follows it.
+    /// Returns the prefix of the subscription store's keys for one foreign key. The primary key follows the prefix.
     private static func prefix(_ foreignKey: [UInt8]) -> [UInt8] {
         var bytes: [UInt8] = []
         bytes.append(sized: foreignKey)
         return bytes
     }
 
-    /// Returns the serdes with Kafka's pseudo-topics, which keep their schemas apart in a schema registry.
+    /// Returns the serdes with Kafka's pseudo-topics, which give each serde its own subject in a schema registry.
     private func codecs(in context: ProcessingContext) throws -> (
         keys: TopicSerde<Key>, foreignKeys: TopicSerde<ForeignKey>, values: TopicSerde<Value>
     ) {

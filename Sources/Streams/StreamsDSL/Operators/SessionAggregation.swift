@@ -126,7 +126,7 @@ private final class SessionProcessor<Key, Value, Aggregate> {
         }
     }
 
-    /// Closes sessions because the input is quiet.
+    /// Advances stream time while the input is quiet, and emits the sessions that close.
     func advance(to time: Int64) throws {
         streamTime = max(streamTime, time)
         if kind.emit == .onWindowClose { try emitClosedSessions(headers: []) }

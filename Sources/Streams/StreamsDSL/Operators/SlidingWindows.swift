@@ -1,9 +1,9 @@
 import StreamsCore
 import StreamsState
 
-// The algorithm of KIP-450. A record at time t has a left window that ends at t, and a right window that starts at
-// t + 1 and exists only if it contains a record. The timestamp of a stored window is that of its latest record.
-// Windows are updated in the same order as in Kafka's `KStreamSlidingWindowAggregate`.
+// The algorithm of KIP-450. A record at time t has a left window that ends at t, and a right window that starts at t +
+// 1 and exists only if it contains a record. A stored window has the timestamp of its latest record. Windows are
+// updated in the same order as in Kafka's `KStreamSlidingWindowAggregate`.
 extension TimeWindowProcessor {
     private typealias Stored = StoreEntry<Windowed<Key>, Aggregate>
 
@@ -33,7 +33,7 @@ extension TimeWindowProcessor {
             starts.append(window.start)
             if window.start > time { continue }
             if window.end < time {
-                // The limit applies only to a corrupt changelog, whose timestamps can have any value.
+                // The stored timestamp can exceed the window's end only if the changelog is corrupt.
                 (latestBefore, previousTime) = (stored, min(stored.timestamp, window.end))
                 continue
             }

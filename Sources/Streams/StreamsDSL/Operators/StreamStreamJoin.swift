@@ -2,7 +2,7 @@ import Serialization
 import StreamsCore
 import StreamsState
 
-/// The sides of a join whose unmatched records appear in the result.
+/// The type of a join, which determines the sides whose unmatched records appear in the result.
 enum JoinType: Sendable {
     case inner, left, outer
 }
@@ -20,7 +20,7 @@ struct StreamStreamJoin<Key, Left, Right, Result>: Sendable {
     let serdes: (key: Serde<Key>, left: Serde<Left>, right: Serde<Right>)
     let joiner: @Sendable (Key?, Left?, Right?) throws -> Result?
 
-    /// Returns the processor that precedes one side. It stores a record after the join has processed it.
+    /// Returns the processor that adds each record of one side to its window store, after the join has processed it.
     static func windowHandler<Value>(storeName: String, context: ProcessorContext<Key, Value>)
         throws -> RecordHandler<Key, Value>
     {
@@ -138,7 +138,7 @@ private final class UnmatchedRecords<Key, Left, Right, Result> {
     private let leftValues: TopicSerde<Left>
     private let rightValues: TopicSerde<Right>
     private var throttle: EmitThrottle
-    /// Kafka's estimate of the earliest waiting timestamp. It decides which record triggers the next search.
+    /// The estimated earliest timestamp of an unmatched record. As in Kafka, it determines when the store is scanned.
     private var minTime = Int64.max
 
     init(_ join: StreamStreamJoin<Key, Left, Right, Result>, context: ProcessorContext<Key, Result>)
@@ -175,7 +175,7 @@ private final class UnmatchedRecords<Key, Left, Right, Result> {
         at time: Int64, after: Int64, headers: [RecordHeader],
         to context: ProcessorContext<Key, Result>
     ) throws {
-        // The sum wraps when no minimum is known, so that restored records are found, as in Kafka.
+        // As in Kafka, the sum overflows while `minTime` is unknown. The resulting scan finds restored records.
         guard time == streamTime, minTime &+ after &+ join.window.grace < streamTime,
             throttle.permits(at: context.wallClockTime)
         else { return }

@@ -33,7 +33,7 @@ final class GraceBuffer<Key, Value> {
     private let grace: Int64
     private let join: RecordHandler<Key, Value>
     private var streamTime: Int64 = -1
-    /// No buffered record is older than this time.
+    /// A lower bound on the timestamps of the buffered records.
     private var earliestTime = Int64.max
     private var sequence: Int32 = 0
 

@@ -10,7 +10,7 @@ final class SuppressionState {
     private(set) var count = 0
     private(set) var bytes = 0
     private let store: KeyValueStore<[UInt8], BufferedRecord>
-    /// The changes since the last commit. Nil is a removal.
+    /// The changes since the last commit. A nil value represents a removal.
     private var changes: [[UInt8]: BufferedRecord?] = [:]
     private let order = OrderedByteMap<(time: Int64, key: [UInt8])>()
     /// The earliest buffer time, or `Int64.max` if there is no entry.

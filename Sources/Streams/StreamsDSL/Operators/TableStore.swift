@@ -2,7 +2,7 @@ import Serialization
 import StreamsCore
 import StreamsState
 
-/// The way in which other operators read the rows of a table (Kafka's `KTableValueGetterSupplier`).
+/// The interface through which joins look up the rows of a table (Kafka's `KTableValueGetterSupplier`).
 struct TableView<Key, Value>: Sendable {
     /// Returns a row as of a time. Tables that are not versioned ignore the time, and `Int64.max` is the latest.
     typealias Lookup = (Key, _ asOf: Int64) throws -> Timestamped<Value>?
@@ -39,7 +39,7 @@ struct UpdateForwarder<Key, Value> {
     private let sendsOldValues: Bool
     private let isCached: Bool
 
-    /// `listen` is the store's `setFlushListener`.
+    /// Creates a forwarder. `listen` must be the store's `setFlushListener` method.
     init(
         _ context: ProcessorContext<Key, Change<Value>>, sendsOldValues: Bool,
         listen: (Bool, @escaping Listener) -> Bool
@@ -155,12 +155,12 @@ extension ProcessingContext {
     }
 }
 
-/// A serde together with the topic name that it receives.
+/// A serde that is bound to the `SerializationContext` of one internal topic.
 struct TopicSerde<Value> {
     private let serde: Serde<Value>
     private let context: SerializationContext
 
-    /// `topic` is the name of an internal topic without the application ID.
+    /// Binds `serde` to an internal topic. `topic` is the name without the application ID.
     init(_ serde: Serde<Value>, topic: String, isKey: Bool, in context: ProcessingContext) {
         self.serde = serde
         self.context = SerializationContext(

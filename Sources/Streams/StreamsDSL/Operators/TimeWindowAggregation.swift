@@ -59,7 +59,7 @@ final class TimeWindowProcessor<Key, Value, Aggregate> {
     let aggregator: Aggregator<Key, Value, Aggregate>
     let context: ProcessorContext<Windowed<Key>, Change<Aggregate>>
     let store: WindowStore<Key, Aggregate>
-    /// Nil if the operator emits on close.
+    /// The forwarder of updates, or nil if the operator emits results only when windows close.
     let forwarder: UpdateForwarder<Windowed<Key>, Aggregate>?
     var streamTime: Int64 = -1
     private let storeName: String
@@ -111,7 +111,7 @@ final class TimeWindowProcessor<Key, Value, Aggregate> {
         try emitClosedWindowsIfDue(headers: record.headers)
     }
 
-    /// Closes windows because the input is quiet.
+    /// Advances stream time while the input is quiet, and emits the windows that close.
     func advance(to time: Int64) throws {
         streamTime = max(streamTime, time)
         if forwarder == nil { try emitClosedWindows(headers: []) }

@@ -7,20 +7,25 @@ public import Serialization
 ///
 /// A named store can be queried, and its changelog keeps its name when the topology changes.
 public struct Materialized<Key, Value>: Sendable, ExpressibleByStringInterpolation {
+    /// The name of the store, or nil for a generated name.
     public var name: String?
-    /// A serde that is nil is inherited from the operator's input, or else is the default of its type.
+    /// The serde of the store's keys. Nil selects the serde of the input, or else the default of the type.
     public var keySerde: Serde<Key>?
+    /// The serde of the store's values. Nil selects the serde of the input, or else the default of the type.
     public var valueSerde: Serde<Value>?
-    /// Nil selects ``StreamsBuilderOptions/storeType``.
+    /// The type of store to use. Nil selects ``StreamsBuilderOptions/storeType``.
     public var storeType: StoreType?
-    /// True to combine the updates of a key until the next commit. Downstream operators then see only the last one.
+    /// True to combine the updates of a key until the next commit. Downstream operators then receive only the last
+    /// update.
     public var isCached: Bool
+    /// The settings of the store's changelog topic.
     public var changelog: Changelog
     /// The time for which windows or sessions can be queried. Nil selects the minimum that the operator needs.
     public var retention: Duration?
     /// The history retention of a versioned table (KIP-889), or nil for a table that has only the latest values.
     public var history: Duration?
 
+    /// Creates the settings of a store. Each parameter sets the property of the same name.
     public init(
         _ name: String? = nil, key: Serde<Key>? = nil, value: Serde<Value>? = nil,
         storeType: StoreType? = nil, isCached: Bool = true, changelog: Changelog = .enabled(),
@@ -36,6 +41,7 @@ public struct Materialized<Key, Value>: Sendable, ExpressibleByStringInterpolati
         self.history = history
     }
 
+    /// Creates the default settings for a store with this name.
     public init(stringLiteral name: String) { self.init(name, key: nil) }
 
     /// Returns the settings of a versioned table, which joins read as of the time of each record (KIP-914).
@@ -46,11 +52,11 @@ public struct Materialized<Key, Value>: Sendable, ExpressibleByStringInterpolati
     }
 }
 
-/// The changelog of a store.
+/// The setting that determines whether a store writes a changelog topic.
 public enum Changelog: Hashable, Sendable {
-    /// `topicConfigs` override the default settings of the topic.
+    /// The store has a changelog. `topicConfigs` override the default settings of the topic.
     case enabled(topicConfigs: [String: String] = [:])
-    /// The contents of the store are lost when its task moves to another instance.
+    /// The store has no changelog, so its contents are lost when its task moves to another instance.
     case disabled
 }
 
@@ -60,14 +66,18 @@ public struct StreamJoined<Key, Left, Right>: Sendable {
     public var name: String?
     /// The prefix of the names of the stores and their changelogs.
     public var storeName: String?
-    /// A serde that is nil is inherited from the streams, or else is the default of its type.
+    /// The serde of the keys. Nil selects the serde of the streams, or else the default of the type.
     public var keySerde: Serde<Key>?
+    /// The serde of the left stream's values. Nil selects the stream's own serde.
     public var leftSerde: Serde<Left>?
+    /// The serde of the right stream's values. Nil selects the stream's own serde.
     public var rightSerde: Serde<Right>?
-    /// Nil selects ``StreamsBuilderOptions/storeType``.
+    /// The type of store to use. Nil selects ``StreamsBuilderOptions/storeType``.
     public var storeType: StoreType?
+    /// The settings of the changelog topics of the join's stores.
     public var changelog: Changelog
 
+    /// Creates the settings of a stream-stream join. `key`, `left` and `right` are the serdes.
     public init(
         name: String? = nil, storeName: String? = nil, key: Serde<Key>? = nil,
         left: Serde<Left>? = nil, right: Serde<Right>? = nil, storeType: StoreType? = nil,
@@ -87,12 +97,13 @@ public struct StreamJoined<Key, Left, Right>: Sendable {
 public struct TableJoined<Key, ForeignKey>: Sendable {
     /// The prefix of the names of the processors, the internal topics and the subscription store.
     public var name: String?
-    /// The partition of a key in the left table. Set it only if that table is not partitioned by the default hash.
+    /// The partitioner of the left table. Set it only if that table does not use the default partitioner.
     public var partitioner: (@Sendable (Key, _ partitionCount: Int32) throws -> Int32)?
-    /// The partition of a key in the right table, under the same condition.
+    /// The partitioner of the right table. Set it only if that table does not use the default partitioner.
     public var foreignPartitioner:
         (@Sendable (ForeignKey, _ partitionCount: Int32) throws -> Int32)?
 
+    /// Creates the settings of a foreign-key join.
     public init(
         name: String? = nil, partitioner: (@Sendable (Key, Int32) throws -> Int32)? = nil,
         foreignPartitioner: (@Sendable (ForeignKey, Int32) throws -> Int32)? = nil

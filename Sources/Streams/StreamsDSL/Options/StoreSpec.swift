@@ -3,12 +3,12 @@ import Serialization
 import StreamsCore
 import StreamsState
 
-/// The serdes of an operator's output, as far as they are known.
+/// The key and value serdes of an operator's output. A serde is nil if it is unknown.
 struct Serdes<Key, Value>: Sendable {
     let key: Serde<Key>?
     let value: Serde<Value>?
 
-    /// A serde that is nil becomes the default of its type, if there is one.
+    /// Creates the pair. A nil serde is replaced by the default serde of its type, if the type has a default.
     init(_ key: Serde<Key>? = nil, _ value: Serde<Value>? = nil) {
         self.key = key ?? Self.defaultSerde()
         self.value = value ?? Self.defaultSerde()
@@ -49,7 +49,7 @@ struct StoreSpec<Key, Value>: Sendable {
     var settings: Materialized<Key, Value>
     let options: StreamsBuilderOptions
 
-    /// `generatedName` is evaluated only if `settings` has no name.
+    /// Applies the defaults to `settings`. `generatedName` is evaluated only if `settings` has no name.
     init(
         _ settings: Materialized<Key, Value>?, inheriting serdes: Serdes<Key, Value>,
         options: StreamsBuilderOptions, generatedName: @autoclosure () -> String
@@ -65,7 +65,7 @@ struct StoreSpec<Key, Value>: Sendable {
 
     var isInMemory: Bool { (settings.storeType ?? options.storeType) == .inMemory }
 
-    /// As in Kafka, the header format applies only to persistent stores.
+    /// True if the store keeps record headers. As in Kafka, only persistent stores can keep them.
     var storesHeaders: Bool { options.storesHeaders && !isInMemory }
 
     /// Returns the definition of a key-value or versioned store.

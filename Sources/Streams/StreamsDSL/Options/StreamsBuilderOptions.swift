@@ -2,15 +2,16 @@ public import StreamsCore
 
 /// The settings that affect the structure of a topology (Kafka's `TopologyConfig`).
 public struct StreamsBuilderOptions: Sendable {
-    /// The type of the stores whose operators do not choose one (`dsl.store.suppliers.class`, KIP-954).
+    /// The default store type of DSL operators (`dsl.store.suppliers.class`, KIP-954).
     public var storeType: StoreType
     /// True if the persistent stores of tables and aggregations keep headers (`dsl.store.format=HEADERS`, KIP-1285).
     public var storesHeaders: Bool
-    /// The rewrites of the topology (`topology.optimization`). They change the set of internal topics.
+    /// The enabled optimizations (`topology.optimization`). Optimizations change the set of internal topics.
     public var optimizations: TopologyOptimizations
     /// The decorator of every processor (`processor.wrapper.class`, KIP-1112).
     public var processorWrapper: (any ProcessorWrapper)?
 
+    /// Creates builder options. The defaults are the same as in Kafka Streams.
     public init(
         storeType: StoreType = .persistent, storesHeaders: Bool = false,
         optimizations: TopologyOptimizations = [], processorWrapper: (any ProcessorWrapper)? = nil
@@ -24,16 +25,18 @@ public struct StreamsBuilderOptions: Sendable {
 
 /// The place where a store keeps its entries.
 public enum StoreType: Hashable, Sendable {
-    /// The state directory.
+    /// The store keeps its entries in RocksDB, in the state directory.
     case persistent
-    /// Memory. The store is restored from its changelog at every start.
+    /// The store keeps its entries in memory, and is restored from its changelog at every start.
     case inMemory
 }
 
-/// A set of topology rewrites (KIP-295, KIP-862).
+/// A set of topology optimizations (KIP-295, KIP-862).
 public struct TopologyOptimizations: OptionSet, Sendable {
+    /// The bit mask of the enabled optimizations.
     public let rawValue: UInt8
 
+    /// Creates a set of optimizations from a bit mask.
     public init(rawValue: UInt8) { self.rawValue = rawValue }
 
     /// Restores a source table from its input topic instead of a changelog (`reuse.ktable.source.topics`).
@@ -42,6 +45,7 @@ public struct TopologyOptimizations: OptionSet, Sendable {
     public static let mergeRepartitionTopics = Self(rawValue: 2)
     /// Uses one store when a stream is joined with itself (`single.store.self.join`).
     public static let singleStoreSelfJoin = Self(rawValue: 4)
+    /// All optimizations (`topology.optimization=all`).
     public static let all: Self = [
         .reuseSourceTopics, .mergeRepartitionTopics, .singleStoreSelfJoin,
     ]

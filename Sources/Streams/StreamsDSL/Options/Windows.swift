@@ -16,12 +16,12 @@ public struct TimeWindows: Hashable, Sendable {
     let size: Int64
     let grace: Int64
 
-    /// Adjacent windows that are aligned to the epoch and exclude their end.
+    /// Returns adjacent windows that are aligned to the epoch and exclude their end.
     public static func tumbling(_ size: Duration, grace: Duration = .zero) -> Self {
         hopping(size, advance: size, grace: grace)
     }
 
-    /// Overlapping windows that start at each multiple of `advance`, which must be between 1 ms and `size`.
+    /// Returns overlapping windows that start at each multiple of `advance`, which must be between 1 ms and `size`.
     public static func hopping(_ size: Duration, advance: Duration, grace: Duration = .zero) -> Self
     {
         Self(
@@ -29,12 +29,12 @@ public struct TimeWindows: Hashable, Sendable {
             grace: grace.inMilliseconds)
     }
 
-    /// One window for each distinct set of records whose timestamps differ by at most `difference` (KIP-450).
+    /// Returns one window for each distinct set of records whose timestamps differ by at most `difference` (KIP-450).
     public static func sliding(_ difference: Duration, grace: Duration = .zero) -> Self {
         Self(kind: .sliding, size: difference.inMilliseconds, grace: grace.inMilliseconds)
     }
 
-    /// One window that never ends. `start` is in milliseconds since the Unix epoch.
+    /// Returns a single window that never ends. `start` is in milliseconds since the Unix epoch.
     public static func unlimited(from start: Int64 = 0) -> Self {
         Self(kind: .unlimited(start: start), size: .max, grace: 0)
     }
@@ -57,7 +57,7 @@ public struct SessionWindows: Hashable, Sendable {
     let gap: Int64
     let grace: Int64
 
-    /// `gap` must be at least 1 ms. A session closes when stream time passes its end by `gap` and `grace`.
+    /// Returns sessions with an inactivity gap of at least 1 ms. A session closes `gap` plus `grace` after its end.
     public static func inactivity(_ gap: Duration, grace: Duration = .zero) -> Self {
         Self(gap: gap.inMilliseconds, grace: grace.inMilliseconds)
     }
@@ -95,6 +95,7 @@ public enum EmitStrategy: Hashable, Sendable {
 
 /// The limits of the buffer of a suppression (KIP-328). The buffer is in memory.
 public struct SuppressionBuffer: Hashable, Sendable {
+    /// The action that a suppression takes when its buffer exceeds a limit.
     public enum Overflow: Hashable, Sendable {
         /// Emits the oldest entries before they are due.
         case emitEarly
@@ -102,12 +103,16 @@ public struct SuppressionBuffer: Hashable, Sendable {
         case fail
     }
 
+    /// The maximum number of buffered records.
     public var maxRecords: Int
-    /// The limit on the serialized keys, values and record contexts.
+    /// The maximum size in bytes of the buffered keys, values and record contexts.
     public var maxBytes: Int
+    /// The action that the suppression takes when the buffer exceeds a limit.
     public var whenFull: Overflow
+    /// The settings of the buffer's changelog topic.
     public var changelog: Changelog
 
+    /// Creates the settings of a suppression buffer, which is unbounded by default.
     public init(
         maxRecords: Int = .max, maxBytes: Int = .max, whenFull: Overflow = .fail,
         changelog: Changelog = .enabled()

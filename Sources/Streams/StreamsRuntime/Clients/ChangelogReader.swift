@@ -8,7 +8,8 @@ final class ChangelogCursor {
     let task: StreamTaskID
     let store: String
     let partition: TopicPartition
-    /// True for an input topic, whose records from `endOffset` on are not processed yet and must not be applied.
+    /// True if the changelog is an input topic. Its records from `endOffset` on are unprocessed and must not be
+    /// applied.
     let isBounded: Bool
     /// The offset in the local state when the task was opened.
     let startOffset: Int64?
@@ -57,7 +58,7 @@ final class ChangelogCursor {
 
 /// The consumer that restores active tasks and updates standby and global tasks (Kafka's `StoreChangelogReader`).
 final class ChangelogReader {
-    /// The bytes that one call of `poll` applies. The limit leaves time for the thread's running tasks.
+    /// The maximum bytes that one call of `poll` applies. The limit leaves time for the thread's running tasks.
     private static let bytesPerPoll = 1 << 20
 
     private let driver: ClientDriver
@@ -73,7 +74,7 @@ final class ChangelogReader {
         driver.onRecords = wake
     }
 
-    /// Replaces the changelogs to read.
+    /// Replaces the set of changelog partitions that the consumer reads.
     func assign(_ all: [ChangelogCursor]) {
         let new = all.filter(\.needsFetching)
         guard !new.elementsEqual(cursors, by: ===) else { return }
@@ -125,7 +126,7 @@ final class ChangelogReader {
             try advance(cursor, by: records, to: batch.nextOffset.rawValue)
         }
         try advance(cursor, by: [], to: chunk.nextOffset.rawValue)
-        // The consumer is now ahead of a bounded cursor, and must return to it before the bound rises.
+        // The consumer may have passed the cursor's end offset. Unassign the partition so that it seeks back later.
         if !cursor.needsFetching { assign(cursors) }
     }
 

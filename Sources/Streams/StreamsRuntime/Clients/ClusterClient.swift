@@ -7,7 +7,7 @@ internal import WireMessages
 /// The client for requests that neither produce nor fetch. Each method makes one attempt, and its caller retries.
 package final class ClusterClient {
     package typealias Completion<Value> = (Result<Value, ClientError>) -> Void
-    /// The leader and its epoch for each partition of a topic.
+    /// The leader and the leader epoch of each partition of a topic.
     package typealias Leaders = [(node: BrokerID, epoch: Int32)]
 
     /// The ID of a topic, which is zero if the broker did not send it, and the leaders of its partitions.
@@ -20,7 +20,7 @@ package final class ClusterClient {
         let isRetry: Bool
     }
 
-    /// The first timeout of a request. It is short, because the destination may have failed over.
+    /// The timeout of a request's first attempt. It is short, because the destination broker may have failed.
     private static let initialTimeout = Duration.seconds(3)
 
     private let driver: ClientDriver
@@ -68,7 +68,8 @@ package final class ClusterClient {
 
     // MARK: Group coordinator
 
-    /// Sends a request to the group coordinator. `errorCode` extracts the code that shows whether it has moved.
+    /// Sends a request to the group coordinator. `errorCode` extracts the response's error code, which shows whether
+    /// the coordinator has moved.
     func callCoordinator<Response: ResponseMessage>(
         _ request: OutgoingRequest, errorCode: @escaping (Response) -> ErrorCode,
         then: @escaping Completion<Reply<Response>>
@@ -154,7 +155,8 @@ package final class ClusterClient {
 
     // MARK: Topics and partitions
 
-    /// Fetches the leaders of these topics, or of all topics except Kafka's own. Missing topics are omitted.
+    /// Fetches the leaders of these topics, or of all non-internal topics if `topics` is nil. Missing topics are
+    /// omitted.
     package func fetchLeaders(
         of topics: [String]?, creatingTopics: Bool = false,
         then: @escaping Completion<[String: Leaders]>
@@ -164,7 +166,8 @@ package final class ClusterClient {
         }
     }
 
-    /// Fetches the IDs and leaders of these topics, or of all topics except Kafka's own. Missing topics are omitted.
+    /// Fetches the IDs and leaders of these topics, or of all non-internal topics if `topics` is nil. Missing topics
+    /// are omitted.
     func fetchTopics(
         _ topics: [String]?, creatingTopics: Bool = false,
         then: @escaping Completion<[String: Topic]>
@@ -264,7 +267,7 @@ package final class ClusterClient {
         topic: Identifier, partitions: [(number: Int32, epoch: Int32)]
     )]
 
-    /// Looks up the leaders, calls `sendOne` for each, and merges the results. Only a permanent error is a failure.
+    /// Calls `sendOne` for each partition leader and merges the results. A retriable error only omits partitions.
     private func sendToLeaders(
         of partitions: [TopicPartition], then: @escaping Completion<[TopicPartition: Int64]>,
         sendOne:

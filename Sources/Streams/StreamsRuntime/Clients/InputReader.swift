@@ -7,8 +7,8 @@ internal import Serialization
 package import StreamsCore
 internal import StreamsState
 
-/// The fetched batches of one input partition that its task has not received yet. They stay encoded until the task
-/// needs them, which bounds the memory of compressed input.
+/// The fetched batches of one input partition that its task has not received yet. The batches stay encoded until the
+/// task needs them, so that compressed input does not expand in memory.
 final class InputBuffer {
     let partition: TopicPartition
     let reset: SourceOffsetReset
@@ -68,8 +68,8 @@ final class InputReader {
     private let fetchWait: Duration
     private var buffers: [InputBuffer] = []
     private var buffersByPartition: [TopicPartition: InputBuffer] = [:]
-    /// The time until which partitions without lag stay paused. A fetch of only those partitions would wait at the
-    /// broker, and would delay the next fetch of a full partition.
+    /// The time until which partitions without lag stay paused. A fetch that contains only such partitions would wait
+    /// at the broker, and would delay the next fetch of a full partition.
     private var holdsIdlePartitionsUntil = Instant.zero
 
     init(

@@ -2,7 +2,7 @@ internal import Client
 internal import Model
 internal import Ports
 
-/// The partition counts of the sink topics that have a partitioner of their own.
+/// A cache of the partition counts of output topics, which custom partitioners need.
 final class PartitionCountCache {
     private struct Entry {
         var count: Int?
@@ -27,7 +27,8 @@ final class PartitionCountCache {
         self.wake = wake
     }
 
-    /// Returns the count, or nil while it is being fetched. Throws if it stays unknown for `max.block.ms`.
+    /// Returns a topic's partition count, or nil while it is being fetched. Throws if it stays unknown for
+    /// `max.block.ms`.
     func count(of topic: String) throws(ClientError) -> Int? {
         var entry = entries[topic] ?? Entry(missingSince: loop.now)
         if entry.count == nil,

@@ -11,7 +11,8 @@ internal import StreamsCore
 /// `send` never blocks. A record that cannot be buffered yet waits in `backlog`, and the thread stops processing until
 /// the backlog is empty. Callbacks only store results and call `wake`.
 final class ThreadProducer {
-    /// A record and its task. It is a class because a copy of the record would retain seven references.
+    /// An output record and the task that produced it. This type is a class because a copy of the record would retain
+    /// seven references.
     final class Output {
         let task: StreamTaskID
         var record: OutputRecord
@@ -22,7 +23,7 @@ final class ThreadProducer {
         }
     }
 
-    /// The maximum number of unacknowledged records. `buffer.memory` alone would admit millions of small ones.
+    /// The maximum number of unacknowledged records. `buffer.memory` alone would admit millions of small records.
     private static let inFlightMax = 1 << 17
 
     let driver: ClientDriver
@@ -36,7 +37,7 @@ final class ThreadProducer {
     private let partitionCounts: PartitionCountCache
     private let wake: () -> Void
     private var backlog: [Output] = []
-    /// The unacknowledged records. A record's index is its token.
+    /// The unacknowledged records. A record's index is the token that identifies it in delivery reports.
     private var inFlight: [Output?] = []
     private var freeTokens: [Int] = []
     private var rejections: [(output: Output, cause: any Error)] = []
@@ -100,7 +101,8 @@ final class ThreadProducer {
                 }
                 return append(output, to: Murmur2.partition(of: SharedBytes(bytes), among: count))
             case .custom:
-                // The partitioner runs only once, so a multicast that has begun continues in `multicast`.
+                // The partitioner runs once per record. If the buffer fills up, `multicast` keeps the remaining
+                // partitions.
                 return try appendCopies(of: output)
             }
         } catch {
@@ -133,11 +135,12 @@ final class ThreadProducer {
         if output.record.origin.purpose == .deadLetter,
             record.sizeMax > configuration.requestBytesMax
         {
-            // The headers still identify the input record.
+            // An oversized dead letter is sent without its key and value. Its headers still identify the input record.
             (record.key, record.value) = (nil, nil)
         }
         guard record.sizeMax <= configuration.requestBytesMax else {
-            // The driver would fail the transaction, after which the handler could not skip the record.
+            // Reject the record here. The driver would fail the transaction, and the handler could then not skip the
+            // record.
             let error = ClientError.recordTooLarge(
                 size: record.sizeMax, limit: configuration.requestBytesMax)
             rejections.append(
@@ -206,7 +209,7 @@ final class ThreadProducer {
         return rejections
     }
 
-    /// Returns the end offsets of the records since the last commit, after that commit has succeeded.
+    /// Records a successful commit, and returns the end offsets of the partitions that the commit wrote to.
     func finishCommit() -> [TopicPartition: Int64] {
         hasOpenTransaction = false
         defer { endOffsets = [:] }
@@ -221,8 +224,8 @@ final class ThreadProducer {
         hasOpenTransaction = true
     }
 
-    /// Closes the producer and calls `then`. It first aborts an open transaction or delivers the buffered records,
-    /// such as a dead letter, for at most `limit`.
+    /// Closes the producer and calls `then`. It first aborts an open transaction or delivers the buffered records, and
+    /// waits at most `limit` for that to finish.
     func close(within limit: Duration, then: @escaping () -> Void) {
         let loop = driver.runtime.loop
         var timer: TimerID?

@@ -35,7 +35,7 @@ final class GroupMember {
         advance()
     }
 
-    /// Passes an event without effects to the state machine.
+    /// Passes an event that returns no effects to the state machine.
     func notify(_ event: (inout MembershipStateMachine) -> Void) {
         event(&machine)
         advance()

@@ -2,7 +2,7 @@ internal import Client
 internal import Model
 internal import WireMessages
 
-/// The policy for the statuses in heartbeat responses: which of them are reported, and when they stop the instance.
+/// The policy for the statuses in heartbeat responses: which statuses cause a warning, and when they stop the instance.
 struct GroupStatusMonitor {
     private enum Code: Int8 {
         case staleTopology, missingSourceTopics, incorrectlyPartitionedTopics, missingInternalTopics

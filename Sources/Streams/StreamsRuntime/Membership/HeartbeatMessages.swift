@@ -84,7 +84,7 @@ extension StreamsGroupHeartbeatRequest {
 }
 
 extension StreamsGroupHeartbeatResponse {
-    /// The member's tasks, or nil if they have not changed.
+    /// The member's task assignment, or nil if the assignment has not changed.
     var assignment: TaskAssignment? {
         guard activeTasks != nil else { return nil }
         return TaskAssignment(
@@ -128,7 +128,8 @@ extension StreamsGroupDescribeResponse {
 }
 
 extension TaskAssignment {
-    /// An ID that is not a number becomes -1, which the thread reports as an unknown sub-topology.
+    /// Combines the task lists of a response. A sub-topology ID that is not a number becomes -1, which the thread
+    /// rejects.
     fileprivate init(activeStandbyAndWarmup lists: [[(Identifier, [Int32])]]) {
         self.init()
         for (role, list) in zip([TaskRole.active, .standby, .warmup], lists).reversed() {

@@ -52,7 +52,7 @@ package struct MembershipStateMachine {
     /// The owned tasks that the coordinator has received, or nil if they must be sent again.
     private var reported: TaskAssignment?
     private var endpointEpoch: Int32 = 0
-    /// The state in which the in-flight request was sent.
+    /// The member's state when it sent the in-flight request, or nil if no request is in flight.
     private var inFlight: State?
     private var notBefore = Instant.zero
     private var failures = 0
@@ -61,7 +61,7 @@ package struct MembershipStateMachine {
     private var isAwaitingThread = false
     private var requestsShutdown = false
     package var taskOffsets: [TaskOffsets] = []
-    /// The time at which the task offsets are due. Kafka 4.3 rejects them, and never requests them.
+    /// The time at which the task offsets are due. A Kafka 4.3 broker never requests task offsets, and rejects them.
     private var nextOffsetReport = Instant.distantFuture
     private var hasSentOffsets = false
 
@@ -138,7 +138,7 @@ package struct MembershipStateMachine {
         return effects + [.update(current)]
     }
 
-    /// Handles the end of a `describe` request. `member` is nil if it failed.
+    /// Handles the result of a `describe` request. `member` is nil if the request failed or the member is unknown.
     package mutating func described(
         _ member: (epoch: Int32, assignment: TaskAssignment)?, now: Instant
     ) -> [Effect] {

@@ -53,8 +53,8 @@ package struct StateDirectory {
         return id
     }
 
-    /// Compares the topology's state with that of the last start. Returns the difference if
-    /// `allowsOrphans` is true and state is orphaned.
+    /// Compares the topology's stores and repartition topics with the saved summary. If the topology abandons state,
+    /// this method throws, or returns the difference if `allowsOrphans` is true.
     func checkTopology(_ summary: StateSummary, allowsOrphans: Bool) throws(ApplicationError)
         -> String?
     {
@@ -77,7 +77,7 @@ package struct StateDirectory {
         return difference
     }
 
-    /// Saves the topology's state for the next start's `checkTopology`.
+    /// Saves the summary that `checkTopology` reads at the next start.
     func save(_ summary: StateSummary) throws(ApplicationError) {
         if try read(Self.summaryFile) != summary.text {
             try write(summary.text, to: Self.summaryFile)

@@ -3,7 +3,8 @@ internal import Ports
 internal import StreamsCore
 internal import StreamsState
 
-/// The task states that one thread has opened. It ensures that only one thread of the instance opens each directory.
+/// The task states that one thread has opened. The table ensures that only one thread of the instance opens each
+/// directory.
 ///
 /// A state stays open for a while after its task is closed. A promoted standby and a recovering task then keep their
 /// in-memory stores, although the coordinator revokes a task before it assigns it in another role.
@@ -30,7 +31,7 @@ final class TaskStateTable {
         "\(context.directory)/" + (id == globalID ? "global-\(thread)" : id.description)
     }
 
-    /// Returns the task's state, or nil while another thread has it. Corrupt state is deleted.
+    /// Returns the task's state, or nil while another thread has the state open. Corrupt state is deleted.
     func open(_ id: StreamTaskID, stores: [StoreDescriptor]) throws -> TaskState? {
         if let state = entries[id]?.state {
             entries[id] = (state, nil)
@@ -77,13 +78,13 @@ final class TaskStateTable {
         }
     }
 
-    /// Marks a state as unused.
+    /// Discards a task's uncommitted writes and marks its state as unused. The state stays open.
     func release(_ id: StreamTaskID, now: Instant) {
         entries[id]?.state.abort()
         entries[id]?.idleSince = now
     }
 
-    /// Closes the unused states that have expired or that another thread needs.
+    /// Closes the task states that have been unused for too long or that another thread has requested.
     func closeIdleStates(now: Instant) {
         let idle = entries.compactMap { id, entry in entry.idleSince.map { (id: id, since: $0) } }
         guard !idle.isEmpty else { return }
@@ -137,7 +138,7 @@ final class TaskStateTable {
         }
     }
 
-    /// The offset sums of all open states that have a changelog.
+    /// The sum of the changelog offsets of each open task that has a changelog.
     var offsetSums: [(task: StreamTaskID, sum: Int64)] {
         entries.filter { $0.key != globalID }.sorted { $0.key < $1.key }.compactMap { id, entry in
             let logged = entry.state.stores.filter { $0.descriptor.changelogTopic != nil }

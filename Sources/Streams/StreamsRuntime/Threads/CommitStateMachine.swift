@@ -1,7 +1,7 @@
 package import Client
 package import Model
 
-/// The sans-I/O state machine that orders the steps of a thread's commit. No task processes records meanwhile.
+/// The sans-I/O state machine that orders the steps of a thread's commit. No task processes records during a commit.
 ///
 ///     at least once:  flush → commitOffsets → commitStores
 ///     exactly once:   flush → addOffsetsToTransaction → commitTransaction → commitStores
@@ -55,8 +55,8 @@ package struct CommitStateMachine {
 
     /// Schedules a retry of the step and returns true, or returns false if the commit has failed.
     ///
-    /// A transaction is never resumed, even if its outcome is unknown. A new producer resolves it, and the tasks then
-    /// restore their stores to the offsets that turn out to be committed.
+    /// A transaction is never resumed, even if its outcome is unknown. A new producer commits or aborts the
+    /// transaction, and the tasks then restore their stores to the offsets that were actually committed.
     package mutating func stepFailed(_ error: ClientError, now: Instant) -> Bool {
         // A stale epoch only means that the latest heartbeat response has not reached the thread yet.
         let isTransient = error.isTransient || error == .rejected(.staleMemberEpoch, message: nil)
@@ -73,7 +73,7 @@ package struct CommitStateMachine {
     }
 }
 
-/// The policy for a thread that restarts its tasks after failures: the backoff, and when to stop trying.
+/// The retry policy of a thread that restarts its tasks after failures. It sets the backoff and the time limit.
 package struct RecoveryPolicy {
     private let timeout: Duration
     private var streak: (start: Instant, last: Instant, count: Int)?
@@ -82,7 +82,7 @@ package struct RecoveryPolicy {
 
     /// Returns the backoff before the next attempt, or nil if failures have prevented every commit for the timeout.
     package mutating func failed(now: Instant) -> Duration? {
-        // An idle thread does not commit, so a long time without failures also ends the streak.
+        // An idle thread does not commit, so a long time without failures also resets the backoff and the time limit.
         guard let previous = streak, now - previous.last <= max(timeout, .seconds(300)) else {
             streak = (now, now, 0)
             return .zero

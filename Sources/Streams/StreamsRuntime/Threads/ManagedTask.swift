@@ -9,8 +9,8 @@ final class ManagedTask {
     enum Phase {
         case awaitingMetadata
         case awaitingCommittedOffsets
-        /// The end offsets are requested after the committed offsets are stable. They then cover every record of the
-        /// previous owner's last transaction.
+        /// The end offsets are requested after the committed offsets are stable. The end offsets then cover every
+        /// record of the previous owner's last transaction.
         case awaitingEndOffsets
         case restoring
         case running
@@ -23,11 +23,11 @@ final class ManagedTask {
     let restorer: StandbyTask
     let openTime: Instant
     var phase: Phase
-    /// The changelogs, until the task is running.
+    /// The task's position in each changelog. The list is empty once the task is running.
     var cursors: [ChangelogCursor]
     var partitions: [TopicPartition] = []
     var committed: [InputOffset] = []
-    /// The processors and their inputs, once the task is running.
+    /// The task that runs the processors, or nil until restoration has finished.
     var active: StreamTask?
     var buffers: [InputBuffer] = []
     /// The input offsets of the commit in progress.
@@ -36,7 +36,7 @@ final class ManagedTask {
     var needsReopening = false
     /// True once the stores have been compared with the IDs of all their changelog topics.
     var hasCheckedTopicIDs = false
-    /// The number of records to process before the thread checks its clock. It adapts to slow processors.
+    /// The number of records to process before the thread checks its clock. The number shrinks if processing is slow.
     var sliceSize = 1
     var endToEndLatency: Duration?
 
@@ -120,7 +120,7 @@ final class ManagedTask {
     }
 }
 
-/// A thread's copy of the global stores. No task of the thread starts before it is loaded.
+/// A thread's copy of the global stores. No task of the thread starts before the global stores are loaded.
 final class ManagedGlobalTask {
     let task: GlobalTask
     let openTime: Instant
@@ -132,10 +132,10 @@ final class ManagedGlobalTask {
         openTime = now
     }
 
-    /// True if every topic has cursors.
+    /// True if the partitions of every global topic are known.
     var hasMetadata: Bool { Set(cursors.map(\.partition.topic)).count == task.topics.count }
 
-    /// Adds cursors for the partitions that have none.
+    /// Adds a cursor for each new partition of the global topics.
     func addPartitions(
         _ counts: [String: Int], id: StreamTaskID, uncommittedBytesMax: Int,
         now: @escaping () -> Int64

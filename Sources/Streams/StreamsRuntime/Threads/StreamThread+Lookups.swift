@@ -18,7 +18,7 @@ struct LookupSchedule {
     var purgeableOffsets: [TopicPartition: Int64] = [:]
     /// The time since which each task has been waiting for its state.
     var waitingSince: [StreamTaskID: Instant] = [:]
-    /// The sum of all restoring positions, and the time at which it last changed.
+    /// The sum of the positions in all restoring changelogs, and the time at which the sum last changed.
     var restoreProgress: (sum: Int64, time: Instant) = (0, .zero)
 
     func isDue(_ kind: Kind, now: Instant) -> Bool { now >= notBefore[kind] ?? .zero }
@@ -103,7 +103,7 @@ extension StreamThread {
             for cursor in cursors where cursor.partition.topic.text == topic {
                 cursor.isTopicRecreated = true
             }
-            // A running task has no cursors. It keeps its state, which is now the only copy.
+            // A running task has no cursors. The task keeps its local state, which is now the only copy.
             guard cursors.isEmpty else { continue }
             log.warn(
                 about: "recreated",

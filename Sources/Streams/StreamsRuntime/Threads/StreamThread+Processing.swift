@@ -4,14 +4,15 @@ internal import Ports
 internal import StreamsCore
 internal import StreamsState
 
-/// Processing and committing.
+/// The methods with which a thread processes records and commits its tasks.
 extension StreamThread {
-    /// The time and the number of slices after which a turn ends, so that the loop can handle network events.
+    /// The limits on one turn of the thread, after which the event loop handles network events. A slice is a run of
+    /// records from one task.
     private static let turnTimeMax = Duration.milliseconds(10)
     private static let turnSlicesMax = 256
     private static let sliceSizeMax = 512
 
-    /// Passes the positions and lags of idle inputs to their tasks, which decide with them whether to wait (KIP-695).
+    /// Passes each input's position and lag to its task, which uses the lag to decide whether to wait (KIP-695).
     func refreshInputs() throws {
         inputs.refreshPositions()
         for task in tasks {
@@ -57,7 +58,7 @@ extension StreamThread {
         }
     }
 
-    /// Returns false if the task has nothing to do.
+    /// Processes up to `sliceSize` records of one task. Returns false if the task had no records to process.
     private func processSlice(of task: ManagedTask, _ active: StreamTask, clock: inout Instant)
         throws -> Bool
     {
@@ -102,7 +103,7 @@ extension StreamThread {
             }
     }
 
-    /// Starts a commit of all running tasks. They commit together, because they share one producer.
+    /// Starts a commit of all running tasks. The tasks commit together, because they share one producer.
     func beginCommitIfDue(_ producer: ThreadProducer) throws {
         let running = tasks.filter { $0.phase == .running }
         let isOverBudget =
@@ -122,7 +123,7 @@ extension StreamThread {
         try advanceCommit(producer)
     }
 
-    /// Applies the result of the current step, and performs the following ones.
+    /// Applies the result of the current commit step, and starts the next step if it is due.
     func advanceCommit(_ producer: ThreadProducer) throws {
         if let result = commitResult.take() {
             guard let error = result.failure else {
@@ -161,7 +162,7 @@ extension StreamThread {
         case .commitTransaction: producer.driver.perform(.commit, then: commitCompletion(producer))
         case .commitStores: try commitStores(producer)
         case nil:
-            // Records that have just left the backlog must not linger.
+            // Flush again, so that records that have just left the backlog do not wait for `linger.ms`.
             if commit.step == .flush { producer.driver.flush() }
         }
     }
@@ -185,7 +186,8 @@ extension StreamThread {
         return offsets
     }
 
-    /// Returns the callback of a step. It ignores a result that arrives after the thread has abandoned the commit.
+    /// Returns the callback of a commit step. The callback ignores a result that arrives after the thread has abandoned
+    /// the commit.
     private func commitCompletion(_ producer: ThreadProducer) -> (ClientError?) -> Void {
         { [weak self, weak producer] error in
             guard let self, let producer, producer === self.producer else { return }

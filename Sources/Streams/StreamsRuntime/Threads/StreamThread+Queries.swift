@@ -1,7 +1,7 @@
 internal import StreamsCore
 internal import StreamsState
 
-/// Interactive queries. They run between two turns, so they never see a record that is half processed.
+/// The methods that serve interactive queries. Queries run between records, so they never see a partial update.
 extension StreamThread {
     /// Runs `read` on a store of a task, or on a global store if `id` is nil.
     func query<Store, Value>(

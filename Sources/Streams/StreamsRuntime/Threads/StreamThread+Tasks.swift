@@ -18,7 +18,7 @@ extension StreamThread {
             && tasks.allSatisfy { $0.role != .active || $0.phase == .running }
     }
 
-    /// Returns true if the task must be closed.
+    /// Returns true if the task must be closed, because of a new assignment, new partitions or a shutdown.
     func isRevoked(_ task: ManagedTask) -> Bool {
         phase == .stopping || task.needsReopening || membership?.assignment[task.id] != task.role
     }
@@ -122,7 +122,8 @@ extension StreamThread {
                 continue
             }
             for cursor in isTick ? task.cursors : cursors where !cursor.isBounded {
-                // A replica that is behind must not make the local state appear invalid.
+                // A lagging replica can report an end offset below the position, which must not invalidate the local
+                // state.
                 cursor.endOffset = changelogs.fetchedEndOffset(of: cursor).map {
                     max($0, cursor.position ?? 0)
                 }

@@ -18,7 +18,7 @@ enum ThreadReport: Sendable {
     case stopped
 }
 
-/// A processing thread: the driver of the tasks of one group member. It runs on an event loop of its own.
+/// A processing thread, which runs the tasks of one group member on its own event loop (Kafka's `StreamThread`).
 ///
 /// All work happens in `runTurn`. Network callbacks only store their results and call `wake`, so a callback never sees
 /// a task in the middle of a record or a commit.
@@ -26,7 +26,7 @@ final class StreamThread {
     /// The legal transitions are `running ⇄ failed`, and from both to `stopping → stopped`.
     enum Phase { case running, failed, stopping, stopped }
 
-    /// The longest time between two turns.
+    /// The longest time between two calls of `runTurn`.
     private static let tickInterval = Duration.milliseconds(100)
     private static let reportInterval = Duration.milliseconds(500)
     private static let cleanupInterval = Duration.seconds(10)
@@ -45,7 +45,7 @@ final class StreamThread {
         thread: index, settings: context.settings, runtime: runtime, log: log, wake: waker)
     private(set) lazy var changelogs = ChangelogReader(
         thread: index, settings: context.settings, runtime: runtime, wake: waker)
-    /// Nil from a failure until the thread recovers.
+    /// The thread's producer. It is nil after a failure, until the thread recovers.
     private(set) var producer: ThreadProducer?
 
     private(set) var phase = Phase.running
@@ -64,7 +64,7 @@ final class StreamThread {
     var closedTotals = ProcessingTotals()
     /// The index in `tasks` at which the next turn starts processing.
     var nextTask = 0
-    /// The error of a callback, which the next turn handles.
+    /// An error from a network callback, which the next call of `runTurn` handles.
     var pendingError: (any Error)?
     var isPaused = false { didSet { wake() } }
     /// The number of threads that share the instance's memory limits.

@@ -11,7 +11,7 @@ struct RecoverableError: Error, CustomStringConvertible {
 }
 
 extension ClientError {
-    /// The error without its transaction wrapper.
+    /// The underlying error, without the cases that mark a transaction as abortable or failed.
     var rootCause: ClientError {
         switch self {
         case .transactionAbortable(let cause), .transactionFatal(let cause): cause.rootCause
@@ -27,7 +27,8 @@ extension ClientError {
         }
     }
 
-    /// True if a new producer and a current member epoch can succeed: after a timeout, fencing or a lost transaction.
+    /// True if the thread can recover with a new producer, as it can after a timeout, fencing or an aborted
+    /// transaction.
     package var isRecoverable: Bool {
         guard case .rejected(let code, _) = rootCause else {
             return rootCause.isTransient || rootCause == .transactionAborted

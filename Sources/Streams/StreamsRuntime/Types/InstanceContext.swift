@@ -87,14 +87,14 @@ package struct InstanceSettings: Sendable {
     }
 }
 
-/// The ports on which an instance runs. The simulator supplies virtual ones.
+/// The event loops, file system and store backends of an instance. The simulator supplies simulated versions.
 package struct InstanceEnvironment: Sendable {
     /// The event loop for heartbeats and for the instance's life cycle. It never runs processors.
     package let control: ClientRuntime
     /// Returns the event loop of the processing thread with this index. The loop must outlive the instance.
     package let processingLoop: @Sendable (_ index: Int) throws -> ClientRuntime
     package let fileSystem: any FileSystem
-    /// The source of persistent backends, or nil to keep all stores in memory.
+    /// The factory for persistent backends, or nil to keep all stores in memory.
     package let backends: (any StateBackendFactory)?
     package let hostName: String
 
@@ -156,8 +156,8 @@ struct InstanceContext: Sendable {
     let directory: String
     let processID: String
 
-    /// Returns the member ID of a thread. It survives a restart, so that the thread regains its tasks without waiting
-    /// for the session timeout. The host name separates instances whose state directories were copied.
+    /// Returns the member ID of a thread. The ID is the same after a restart, so that the thread regains its tasks
+    /// without waiting for the session timeout. The host name separates instances whose state directories were copied.
     func memberID(ofThread index: Int) -> Identifier {
         Identifier("\(environment.hostName)-\(processID)-\(index)")
     }

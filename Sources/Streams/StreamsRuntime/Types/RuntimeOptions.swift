@@ -12,6 +12,7 @@ public enum ProcessingGuarantee: Hashable, Sendable {
 public enum UncaughtErrorResponse: Hashable, Sendable {
     /// Restarts the thread's tasks from their last commit, after a backoff.
     case replaceThread
+    /// Stops this instance. Its tasks move to the other instances.
     case stopInstance
     /// Stops this instance, and requests through the group that all other instances stop.
     case stopApplication
@@ -19,16 +20,21 @@ public enum UncaughtErrorResponse: Hashable, Sendable {
 
 /// The address at which an instance serves remote queries (`application.server`).
 public struct HostInfo: Hashable, Comparable, Sendable, CustomStringConvertible {
+    /// The host name or IP address of the instance.
     public var host: String
+    /// The port on which the instance serves remote queries.
     public var port: UInt16
 
+    /// Creates the address of an instance.
     public init(host: String, port: UInt16) {
         self.host = host
         self.port = port
     }
 
+    /// The address as `host:port`. An IPv6 address is enclosed in brackets.
     public var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 
+    /// Orders addresses by host and then by port.
     public static func < (a: Self, b: Self) -> Bool { (a.host, a.port) < (b.host, b.port) }
 }
 
@@ -36,6 +42,7 @@ public struct HostInfo: Hashable, Comparable, Sendable, CustomStringConvertible 
 ///
 /// The closures run on the application's threads, so they must not block.
 public struct RuntimeOptions: Sendable {
+    /// The processing guarantee (`processing.guarantee`).
     public var guarantee = ProcessingGuarantee.atLeastOnce
     /// The initial number of processing threads, from 1 to 1,000 (`num.stream.threads`).
     public var threadCount = 1
@@ -47,20 +54,21 @@ public struct RuntimeOptions: Sendable {
     public var stateCleanupDelay = Duration.seconds(600)
     /// Whether the application starts although its topology no longer uses some of its earlier state.
     public var allowsOrphanedState = false
-    /// The position in an input without a valid offset, unless its source has a policy (`auto.offset.reset`).
+    /// The start position in an input that has no valid offset. A source can override this default
+    /// (`auto.offset.reset`).
     public var offsetReset = SourceOffsetReset.earliest
     /// The replication factor of internal topics, or nil for the broker's default (`replication.factor`).
     public var replicationFactor: Int16?
     /// The time between deletions of processed records from repartition topics (`repartition.purge.interval.ms`).
     public var repartitionPurgeInterval = Duration.seconds(30)
 
-    /// The bytes in the record caches (`statestore.cache.max.bytes`). Zero disables them.
+    /// The memory limit of the record caches in bytes (`statestore.cache.max.bytes`). Zero disables caching.
     public var cacheBytes = 10 << 20
     /// The bytes of fetched input at which fetching pauses (`input.buffer.max.bytes`).
     public var inputBufferBytes = 32 << 20
     /// The bytes of uncommitted store writes that cause an early commit (`statestore.uncommitted.max.bytes`).
     public var uncommittedBytes = 32 << 20
-    /// The bytes for the caches and write buffers of all persistent stores (`statestore.memory.max.bytes`).
+    /// The memory limit in bytes for RocksDB's caches and write buffers (`statestore.memory.max.bytes`).
     public var storeMemoryBytes = 64 << 20
 
     /// The address that other instances see in ``KeyLocation`` (`application.server`).
@@ -82,6 +90,7 @@ public struct RuntimeOptions: Sendable {
     /// The listener for state changes, restoration and standby updates (KIP-988).
     public var onEvent: @Sendable (StreamsEvent) -> Void = { _ in }
 
+    /// Creates the default runtime settings.
     public init() {}
 
     package static let threadsMax = 1000

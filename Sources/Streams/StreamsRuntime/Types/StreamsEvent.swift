@@ -4,20 +4,29 @@ public import StreamsCore
 ///
 ///     created → rebalancing ⇄ running → stopping → stopped or failed
 public enum ApplicationState: String, Hashable, Sendable {
+    /// The instance has not been started yet.
     case created
     /// A thread is waiting for its assignment, or is opening or restoring an active task.
     case rebalancing
+    /// All threads have their assignments, and all active tasks are running.
     case running
+    /// The threads are committing and closing their tasks.
     case stopping
+    /// The instance has shut down without an error.
     case stopped
+    /// The instance has stopped because of an error.
     case failed
 }
 
 /// The progress of one task in one changelog partition.
 public struct ChangelogProgress: Hashable, Sendable {
+    /// The task that reads the changelog.
     public let task: StreamTaskID
+    /// The name of the store to which the task applies the changelog.
     public let store: String
+    /// The name of the changelog topic.
     public let topic: String
+    /// The partition of the changelog topic.
     public let partition: Int32
     /// The next offset to apply, or nil if reading starts at the beginning.
     public let offset: Int64?
@@ -32,14 +41,19 @@ public struct ChangelogProgress: Hashable, Sendable {
 
 /// A notification from a running application. It replaces Kafka's state, restore and standby listeners.
 public enum StreamsEvent: Hashable, Sendable {
+    /// The instance has changed its life cycle state.
     case stateChanged(from: ApplicationState, to: ApplicationState)
-    /// An active or global task has found the end of a changelog, and restores up to it.
+    /// An active or global task has fetched the end offset of a changelog, and starts to restore up to that offset.
     case restoreStarted(ChangelogProgress)
+    /// A restoring task has applied a batch of changelog records.
     case batchRestored(ChangelogProgress)
+    /// An active or global task has restored a store up to the end of its changelog.
     case restoreCompleted(ChangelogProgress)
     /// The task was closed before its restoration was complete.
     case restoreSuspended(ChangelogProgress)
+    /// A standby task has been opened and starts to read a changelog.
     case standbyStarted(ChangelogProgress)
+    /// A standby task has applied a batch of changelog records.
     case standbyUpdated(ChangelogProgress)
     /// The standby task was closed, or was promoted to an active task.
     case standbySuspended(ChangelogProgress)
@@ -47,12 +61,15 @@ public enum StreamsEvent: Hashable, Sendable {
 
 /// The severity of a log message.
 public enum StreamsLogLevel: String, Hashable, Sendable {
+    /// The log levels, from the least to the most severe.
     case info, warning, error
 }
 
-/// A failure of an application that does not belong to one record.
+/// An application failure that no single record caused, such as a missing topic or an invalid setting.
 public struct ApplicationError: Error, Hashable, Sendable, CustomStringConvertible {
+    /// The category of an application failure.
     public enum Kind: Hashable, Sendable {
+        /// A setting has a value that is not allowed.
         case invalidConfiguration
         /// The method is not allowed in the application's current state.
         case invalidState
@@ -60,6 +77,7 @@ public struct ApplicationError: Error, Hashable, Sendable, CustomStringConvertib
         case stateDirectory
         /// The topology no longer uses some of the application's state.
         case orphanedState
+        /// A source topic is missing, or an internal topic could not be created.
         case missingTopics
         /// Topics that must be copartitioned have different partition counts.
         case incorrectlyPartitionedTopics
@@ -67,12 +85,15 @@ public struct ApplicationError: Error, Hashable, Sendable, CustomStringConvertib
         case invalidOffset
         /// A broker rejected a request, or sent corrupt data.
         case broker
+        /// A task, a commit or the shutdown did not finish within its time limit.
         case timedOut
         /// Another instance requested that the whole application stop.
         case shutdownRequested
     }
 
+    /// The category of the failure.
     public let kind: Kind
+    /// The reason why the application failed, and what to do.
     public let description: String
 
     package init(_ kind: Kind, _ description: String) {

@@ -40,10 +40,13 @@ extension ProcessingTotals {
 
 /// The metrics of one task since it was opened.
 public struct TaskMetrics: Hashable, Sendable {
+    /// The ID of the task.
     public let id: StreamTaskID
+    /// Whether the task is active, a standby or a warm-up task.
     public let role: TaskRole
     /// True if the task is active and has restored its stores.
     public let isRunning: Bool
+    /// The record and byte counts of the task.
     public let totals: ProcessingTotals
     /// The number of unprocessed offsets by input topic. A topic whose lag is unknown is omitted.
     public let inputLag: [String: Int64]
@@ -57,26 +60,35 @@ public struct TaskMetrics: Hashable, Sendable {
 
 /// The metrics of one processing thread since it started.
 public struct ThreadMetrics: Hashable, Sendable {
-    /// The thread's number, from 1.
+    /// The index of the thread. The first thread has index 1.
     public let index: Int
     /// True if the thread has its assignment, and all its active tasks are running.
     public internal(set) var isRunning = false
+    /// The metrics of the thread's current tasks, in the order of their IDs.
     public internal(set) var tasks: [TaskMetrics] = []
-    /// The totals of all tasks, including those that have been closed.
+    /// The record and byte counts of all the thread's tasks, including closed tasks.
     public internal(set) var totals = ProcessingTotals()
+    /// The total time that the thread has spent processing records.
     public internal(set) var processingTime = Duration.zero
+    /// The number of successful commits.
     public internal(set) var commits = 0
+    /// The total duration of the successful commits.
     public internal(set) var commitTime = Duration.zero
     /// The number of times that the thread restarted its tasks from their last commit.
     public internal(set) var recoveries = 0
+    /// The bytes of fetched input that the thread has not decoded yet.
     public internal(set) var bufferedInputBytes = 0
+    /// The estimated bytes in the thread's record caches.
     public internal(set) var cacheBytes = 0
+    /// The estimated bytes of store writes that the thread has not committed yet.
     public internal(set) var uncommittedBytes = 0
 }
 
 /// A snapshot of the metrics of an instance (KIP-444). Each thread updates its part twice per second.
 public struct StreamsMetrics: Hashable, Sendable {
+    /// The ID of the application (`application.id`).
     public let applicationID: String
+    /// The life cycle state of the instance.
     public internal(set) var state = ApplicationState.created
     /// The threads in order of their index.
     public internal(set) var threads: [ThreadMetrics] = []
@@ -85,7 +97,7 @@ public struct StreamsMetrics: Hashable, Sendable {
     /// The statistics of the persistent stores, by name.
     public internal(set) var backendStatistics: [String: Int64] = [:]
 
-    /// The sums over all threads.
+    /// The record and byte counts, summed over all threads.
     public var totals: ProcessingTotals {
         threads.reduce(into: ProcessingTotals()) { $0.add($1.totals) }
     }

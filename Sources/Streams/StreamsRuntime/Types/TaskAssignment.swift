@@ -2,9 +2,11 @@ package import StreamsCore
 
 /// The role in which a thread runs a task.
 public enum TaskRole: String, Hashable, Sendable {
+    /// The task processes input records.
     case active
+    /// The task keeps a copy of the stores up to date from their changelogs.
     case standby
-    /// A standby that becomes active once it has caught up (KIP-441).
+    /// The task is a standby that becomes active once it has caught up (KIP-441).
     case warmup
 }
 
@@ -13,6 +15,7 @@ package typealias TaskAssignment = [StreamTaskID: TaskRole]
 
 /// The input partitions of the tasks that run at one `application.server` address.
 public struct HostAssignment: Hashable, Sendable {
+    /// The `application.server` address of the instance.
     public let host: HostInfo
     /// The partitions of active tasks, by topic.
     public package(set) var activePartitions: [String: Set<Int32>] = [:]

@@ -1,7 +1,7 @@
 /// A B+ tree with byte keys.
 ///
 /// Each node stores the first 24 bytes of its keys inline, so most comparisons read no other memory. Removal drops
-/// empty nodes and does not merge sparse ones. That never increases the height of the tree.
+/// empty nodes and does not merge sparse nodes, so a removal never increases the height of the tree.
 package final class OrderedByteMap<Value> {
     private var root = Node()
 
@@ -21,7 +21,7 @@ package final class OrderedByteMap<Value> {
         return isFound ? node.values[index] : nil
     }
 
-    /// Inserts or replaces a value, and returns the previous one.
+    /// Inserts or replaces a value, and returns the previous value.
     @discardableResult
     package func set(_ value: Value, for key: [UInt8]) -> Value? {
         let previous = root.insert(value, key, KeyPrefix(key))
@@ -59,7 +59,8 @@ package final class OrderedByteMap<Value> {
         return result
     }
 
-    /// A leaf with one value per key, or an inner node in which `keys[i]` is the lower bound of `children[i + 1]`.
+    /// A node of the tree. A leaf has one value per key. In an inner node, `keys[i]` is the lower bound of `children[i
+    /// + 1]`.
     private final class Node {
         var prefixes: [KeyPrefix] = []
         var keys: [[UInt8]] = []

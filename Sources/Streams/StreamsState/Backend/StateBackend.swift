@@ -13,8 +13,8 @@ package protocol StateBackend: AnyObject {
     func scan(_ range: ByteRange, in keyspace: Int, reversed: Bool, limit: Int)
         throws(StateStoreError) -> [(key: [UInt8], value: [UInt8])]
 
-    /// Applies `mutations` in order. After a crash, the backend must contain a prefix of the batches, each one whole.
-    /// It may lose the newest batches, because the changelog has their contents.
+    /// Applies `mutations` in order. Each batch is atomic. In a crash, the backend may lose only the newest batches,
+    /// because the changelog has their contents.
     func write(_ mutations: [StateMutation]) throws(StateStoreError)
 
     /// Makes all batches durable and releases the backend's resources.
@@ -48,7 +48,7 @@ package struct ByteRange: Hashable, Sendable {
 
     package var isEmpty: Bool { upper.map { compareBytes(lower, $0) >= 0 } ?? false }
 
-    /// Removes the keys up to and including `key`, in the direction of a scan.
+    /// Narrows the range to the keys that a scan in the given direction visits after `key`.
     mutating func advance(past key: [UInt8], reversed: Bool) {
         if reversed { upper = key } else { lower = key + [0] }
     }
@@ -67,6 +67,7 @@ func compareBytes(_ a: [UInt8], _ b: [UInt8], from start: Int = 0) -> Int {
 
 /// A failure of a state store. It stops the task, and no error handler can skip it.
 public struct StateStoreError: Error, Hashable, Sendable, CustomStringConvertible {
+    /// The category of a store failure, which determines whether the runtime can recover.
     public enum Kind: Hashable, Sendable {
         /// The local state is unreadable. It must be deleted and restored from the changelog.
         case corrupt
@@ -80,9 +81,12 @@ public struct StateStoreError: Error, Hashable, Sendable, CustomStringConvertibl
         case unsupported
     }
 
+    /// The category of the failure.
     public let kind: Kind
+    /// The reason why the store failed, and what to do.
     public let description: String
 
+    /// Creates a store error of the given category.
     public init(_ kind: Kind, _ description: String) {
         self.kind = kind
         self.description = description

@@ -1,10 +1,10 @@
-/// The source of the persistent backends of one application instance. All threads share one factory.
+/// A factory for the persistent backends of one application instance. All threads share one factory.
 package protocol StateBackendFactory: Sendable {
     /// Creates a factory whose backends together use about `memoryBytes` for caches and write buffers.
     init(memoryBytes: Int) throws(StateStoreError)
 
     /// Opens or creates the backend of one task. `directory` is an absolute path that exists and belongs to that task.
-    /// It can contain the files of a Java application.
+    /// The directory can also contain the files of a Kafka Streams application.
     func openBackend(in directory: String) throws(StateStoreError) -> any StateBackend
 
     /// Deletes the data of a closed backend, even if it is corrupt. The caller then removes `directory`.

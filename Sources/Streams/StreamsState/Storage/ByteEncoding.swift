@@ -11,10 +11,10 @@ extension [UInt8] {
         if let bytes { append(contentsOf: bytes) }
     }
 
-    /// Returns the big-endian integer at `index`. The caller checks the bounds.
+    /// Returns the big-endian integer at `index`. The caller must check that the array is long enough.
     package func int64(at index: Int) -> Int64 { integer(at: index, byteCount: 8) }
 
-    /// Returns the big-endian integer at `index`. The caller checks the bounds.
+    /// Returns the big-endian integer at `index`. The caller must check that the array is long enough.
     package func int32(at index: Int) -> Int32 {
         Int32(truncatingIfNeeded: integer(at: index, byteCount: 4))
     }
@@ -24,8 +24,8 @@ extension [UInt8] {
 
     func ordered(at index: Int) -> Int64 { int64(at: index) ^ .min }
 
-    /// Appends `key` and a terminator so that keys keep their order whatever follows them. A zero byte becomes 00 FF,
-    /// and the terminator is 00 00.
+    /// Appends `key` and a terminator so that appended fields do not affect the order of keys. A zero byte becomes 00
+    /// FF, and the terminator is 00 00.
     mutating func append(escaped key: [UInt8]) {
         if key.contains(0) {
             for byte in key {
@@ -87,7 +87,7 @@ package struct FieldReader {
         skip(count).map { Array(bytes[$0..<position]) }
     }
 
-    /// Reads what `append(sized:)` wrote. The inner optional is nil for the length -1.
+    /// Reads a length-prefixed field that `append(sized:)` wrote. The inner optional is nil for the length -1.
     package mutating func sized() -> [UInt8]?? {
         guard let count = int32() else { return .none }
         if count == -1 { return .some(nil) }

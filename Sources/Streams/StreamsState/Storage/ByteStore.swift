@@ -1,10 +1,10 @@
 internal import Serialization
 
-/// The untyped part of one store in one task. A write passes through the record cache, then goes to the uncommitted
-/// writes and the changelog.
+/// The byte-level storage of one store in one task. A write passes through the record cache, then goes to the
+/// uncommitted writes and the changelog.
 @usableFromInline
 package final class ByteStore {
-    /// A write that has left the cache. `key` is the local key.
+    /// A write that the record cache has flushed. `key` has the backend's layout, not the changelog's layout.
     struct Update {
         let key: [UInt8]
         let new: StoredValue?
@@ -20,14 +20,14 @@ package final class ByteStore {
     private(set) var cache: RecordCache?
     var flushListener: (needsOldValues: Bool, receive: (Update) throws -> Void)?
     var isClosed = false
-    /// Windows and sessions from this time on are not deleted, even after they have expired.
+    /// The timestamp from which windows and sessions are kept even after they expire, until they have been emitted.
     var retainedFrom = Int64.max
     /// True if the processors can read expired entries for one more retention period while the store has a cache.
     /// Kafka's cache returns expired entries until it evicts them, which affects the results for late records.
     var extendsRetentionWhenCached = false
-    /// The latest session end that has left the cache.
+    /// The largest end timestamp of any session that the record cache has flushed.
     private var flushedTime: Int64 = -1
-    /// The first segment that this instance has not deleted.
+    /// The oldest segment that has not been deleted since the store was opened.
     private var firstSegment: Int32 = 0
     private let kind: StoreConfiguration.Kind
     private let storesHeaders: Bool
@@ -61,7 +61,7 @@ package final class ByteStore {
 
     // MARK: Reading
 
-    /// Reads one entry. `time` is that of a window or a session, and nil for other entries.
+    /// Reads one entry. `time` is the window start or the session end, and is nil in other kinds of stores.
     func value(for key: [UInt8], time: Int64?, committedOnly: Bool) throws(StateStoreError)
         -> StoredValue?
     {
@@ -70,7 +70,7 @@ package final class ByteStore {
         return try keyspace.value(for: key, in: layers(from: time, committedOnly: committedOnly))
     }
 
-    /// Reads a part of a range. The page may omit windows and sessions before `firstTime`.
+    /// Reads one page of a key range. The page may omit windows and sessions before `firstTime`.
     func page(
         of range: ByteRange, firstTime: Int64?, reversed: Bool, limit: Int, committedOnly: Bool
     )
@@ -87,7 +87,7 @@ package final class ByteStore {
         return page
     }
 
-    /// Excludes the backend if it cannot hold a window or a session at or after `time`.
+    /// Returns the layers to read. The backend is skipped if all its windows or sessions are older than `time`.
     private func layers(from time: Int64?, committedOnly: Bool) -> Keyspace.Layers {
         if committedOnly { return .committed }
         if let time, time > committedMetadata.observedTime { return .uncommitted }
@@ -98,7 +98,7 @@ package final class ByteStore {
         committedOnly ? committedMetadata.observedTime : metadata.observedTime
     }
 
-    /// Returns the earliest time of a window or a session that can be read.
+    /// Returns the earliest window start or session end that is still within the retention period.
     func firstReadableTime(committedOnly: Bool) -> Int64 {
         let live = segments.firstLiveTime(observedTime: observedTime(committedOnly: committedOnly))
         guard extendsRetentionWhenCached, cache != nil, !committedOnly else { return live }
@@ -115,21 +115,21 @@ package final class ByteStore {
 
     // MARK: Writing
 
-    /// Returns the value to store. A timestamp or headers that are nil default to those of the current record.
+    /// Returns the value to store. A nil timestamp or nil headers are taken from the current record.
     func storedValue(_ bytes: [UInt8], timestamp: Int64?, headers: [RecordHeader]?) -> StoredValue {
         StoredValue(
             bytes: bytes, timestamp: timestamp ?? context.record.timestamp,
             headers: storesHeaders ? headers ?? context.record.headers : [])
     }
 
-    /// Writes a value, or a deletion for nil, under a local key.
+    /// Writes a value under a key in the backend's layout. A nil value deletes the key.
     func set(_ value: StoredValue?, for key: [UInt8]) throws {
         guard let cache else { return try writeThrough(value, for: key) }
         cache.set(value, for: key, context: context.record)
         if cache.isOverBudget { try flushCache() }
     }
 
-    /// Writes a window or a session. As in Kafka, an expired entry is logged but can never be read.
+    /// Writes a window or a session. As in Kafka, an expired entry goes to the changelog but can never be read.
     func set(_ value: StoredValue?, for key: SegmentedKey) throws {
         metadata.observedTime = max(metadata.observedTime, key.time)
         if key.time < segments.firstLiveTime(observedTime: metadata.observedTime) {
@@ -141,8 +141,8 @@ package final class ByteStore {
         if loggedTopic != nil { try log(key.changelogKey(isSession: isSession), value) }
     }
 
-    /// Logs a tombstone for a window without changing the entries. As in Kafka, this advances the retention
-    /// period of an in-memory store only.
+    /// Writes a tombstone for a window to the changelog, and leaves the store's entries unchanged. As in Kafka, the
+    /// tombstone advances the observed time only in an in-memory store.
     func logDeletion(of key: SegmentedKey) throws {
         if !descriptor.configuration.isPersistent {
             metadata.observedTime = max(metadata.observedTime, key.time)
@@ -150,7 +150,7 @@ package final class ByteStore {
         if loggedTopic != nil { try log(key.changelogKey(isSession: isSession), nil) }
     }
 
-    /// Writes a version and logs it. Returns false if it is older than the history retention period.
+    /// Writes a version to the store and its changelog. Returns false if the version is too old to be stored.
     func setVersion(_ value: StoredValue, for key: [UInt8]) throws -> Bool {
         let isStored = storeVersion(value, for: key)
         if !isStored { context.expiredWrites += 1 }
@@ -170,7 +170,7 @@ package final class ByteStore {
         try cache.flush { key, value, recordContext in
             context.record = recordContext
             guard let flushListener else { return try writeThrough(value, for: key) }
-            // As in Kafka, the deletion of an expired session is neither logged nor forwarded.
+            // As in Kafka, the deletion of an expired session is neither written to the changelog nor forwarded.
             if value == nil, isExpiredSession(key) { return keyspace.set(nil, for: key) }
             let needsOld = value == nil || flushListener.needsOldValues
             let old = needsOld ? try keyspace.value(for: key) : nil
@@ -223,7 +223,7 @@ package final class ByteStore {
 
     // MARK: Restoring
 
-    /// Applies a changelog record without logging it. The write is uncommitted, like any other.
+    /// Applies a changelog record without writing it back to the changelog. The next commit persists the change.
     package func restore(_ record: ChangelogRecord) throws(StateStoreError) {
         try checkOpen()
         let value = StoredValue(
@@ -257,7 +257,7 @@ package final class ByteStore {
 
     // MARK: Committing
 
-    /// Appends the uncommitted writes and the deletion of expired entries.
+    /// Adds the uncommitted writes, and the deletion of expired entries, to the batch of a commit.
     func appendCommit(to batch: inout [StateMutation]) throws(StateStoreError) {
         if case .versioned = kind { try removeExpiredVersions() }
         keyspace.appendUncommittedWrites(to: &batch)

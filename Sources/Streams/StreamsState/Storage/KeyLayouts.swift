@@ -1,4 +1,4 @@
-/// The local key of a window or a session: `segment ‖ escaped key ‖ time ‖ suffix`.
+/// The key of a window or a session in the backend: `segment ‖ escaped key ‖ time ‖ suffix`.
 ///
 /// For a window, `time` is the start and `suffix` is the sequence number. For a session, they are the end and the
 /// start. The segment comes first so that one range deletion removes expired entries.
@@ -7,7 +7,7 @@ struct SegmentedKey {
     var time: Int64
     var suffix: Int64
 
-    /// The length of an encoded key whose `key` is empty.
+    /// The encoded length in bytes if the record key is empty.
     private static var minimumLength: Int { 22 }
 
     func encoded(in segments: Segments) -> [UInt8] {
@@ -27,7 +27,7 @@ struct SegmentedKey {
         return bytes
     }
 
-    /// Returns nil if `bytes` is too short.
+    /// Decodes a window or session key. Returns nil if `bytes` is too short.
     static func decode(_ bytes: [UInt8]) -> SegmentedKey? {
         guard bytes.count >= minimumLength else { return nil }
         let end = bytes.count - 16
@@ -50,7 +50,7 @@ struct SegmentedKey {
         return bytes
     }
 
-    /// Returns nil if `bytes` is too short.
+    /// Decodes a window or session key. Returns nil if `bytes` is too short.
     static func decode(changelogKey bytes: [UInt8], isSession: Bool) -> SegmentedKey? {
         let end = bytes.count - (isSession ? 16 : 12)
         guard end >= 0 else { return nil }
@@ -78,7 +78,7 @@ struct Segments {
     }
 }
 
-/// The local keys of a versioned store.
+/// The layouts of a versioned store's keys in the backend.
 ///
 /// A version is `00 ‖ escaped key ‖ timestamp`. Each version also has an entry `01 ‖ timestamp ‖ key` in an index,
 /// which finds the versions that have left the history retention period.

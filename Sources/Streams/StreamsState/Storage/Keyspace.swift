@@ -1,6 +1,6 @@
 /// One keyspace of a backend, together with the writes that are not yet committed.
 final class Keyspace {
-    /// The entries that a read considers.
+    /// The layers that a read searches: the backend, the uncommitted writes, or both.
     enum Layers {
         case all, committed, uncommitted
     }
@@ -8,9 +8,9 @@ final class Keyspace {
     let backend: any StateBackend
     let identifier: Int
     private let name: String
-    /// The uncommitted writes. Nil is a deletion.
+    /// The uncommitted writes. A nil value represents a deletion.
     private var pending = OrderedByteMap<StoredValue?>()
-    /// The writes of the last commit, if `didCommit` kept them. They save backend reads for frequent keys.
+    /// The writes of the last commit, if `didCommit` kept them. They serve reads of frequently updated keys.
     private var lastCommitted: OrderedByteMap<StoredValue?>?
     private(set) var uncommittedBytes = 0
 
@@ -82,7 +82,7 @@ final class Keyspace {
         }
     }
 
-    /// Ends a commit. `keepsWrites` must be false if entries can leave the backend without a write, by expiring.
+    /// Clears the uncommitted writes after a commit. `keepsWrites` must be false for a store whose entries expire.
     func didCommit(keepsWrites: Bool) {
         lastCommitted = nil
         if keepsWrites, !pending.isEmpty { (lastCommitted, pending) = (pending, OrderedByteMap()) }

@@ -1,12 +1,12 @@
 /// The writes to one store that have not yet reached its changelog or its downstream processors.
 ///
-/// Unlike Kafka's `NamedCache`, it holds no clean entries. The uncommitted writes, the writes of the last commit and
-/// the backend's own cache serve those reads.
+/// Unlike Kafka's `NamedCache`, it holds no clean entries. Reads of clean entries go to the uncommitted writes, the
+/// writes of the last commit or the backend's own cache.
 final class RecordCache {
     final class Entry {
         var value: StoredValue?
         var context: RecordContext
-        /// The position in the order of last updates, which is the order of a flush.
+        /// A counter value from the entry's last update. A flush writes the entries in this order.
         var sequence = 0
         var isDirty = true
 

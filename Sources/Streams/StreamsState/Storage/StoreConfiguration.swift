@@ -38,7 +38,7 @@ package struct StoreConfiguration: Hashable, Sendable {
     /// The user's settings for the changelog topic.
     package var topicConfigs: [String: String] = [:]
 
-    /// False for stores in which a write never replaces an earlier one. As in Kafka, they ignore the cache.
+    /// True if writes go through the record cache. As in Kafka, stores that keep versions or duplicates have no cache.
     var usesCache: Bool {
         switch kind {
         case .keyValue, .session: isCached
@@ -70,7 +70,7 @@ package struct StoreDescriptor: Hashable, Sendable {
     package var changelogTopic: String?
     /// True if `changelogTopic` is an input topic, to which the store must not write.
     package var usesSourceTopic: Bool
-    /// The topic name that the store's serdes receive.
+    /// The topic name in the `SerializationContext` of the store's serdes.
     package var serdeTopic: String
 
     package init(
@@ -83,7 +83,7 @@ package struct StoreDescriptor: Hashable, Sendable {
     }
 }
 
-/// The part of a store's state that is not an entry. It is committed together with the entries.
+/// The changelog offsets and counters of a store, which are committed atomically with its entries.
 struct StoreMetadata: Equatable {
     /// The largest window start, session end or version timestamp that was written.
     var observedTime: Int64 = -1
@@ -110,7 +110,7 @@ struct StoreMetadata: Equatable {
         return bytes
     }
 
-    /// Returns nil if `bytes` is malformed.
+    /// Decodes the store's metadata. Returns nil if `bytes` is malformed.
     static func decode(_ bytes: [UInt8]) -> StoreMetadata? {
         var reader = FieldReader(bytes)
         guard reader.int32() == version, let time = reader.int64(), let sequence = reader.int32(),

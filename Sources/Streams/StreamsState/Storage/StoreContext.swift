@@ -8,7 +8,7 @@ package struct RecordContext: Sendable {
     package var partition: Int32
     package var offset: Int64
     package var timestamp: Int64
-    // The attribute permits the public import, which specialization needs (decision 0112).
+    // `@usableFromInline` justifies the public import that generic specialization needs (decision 0112).
     @usableFromInline package var headers: [RecordHeader]
 
     package init(
@@ -46,7 +46,7 @@ package protocol ChangelogWriter: AnyObject {
 /// The state that a task shares with its stores.
 package final class StoreContext {
     package var record = RecordContext(timestamp: 0)
-    /// Nil while the task is restoring or is a standby.
+    /// The destination of changelog records, or nil while the task is restoring or is a standby.
     package var changelog: (any ChangelogWriter)?
     /// The number of writes that were older than the retention period of their store.
     package internal(set) var expiredWrites = 0

@@ -33,7 +33,7 @@ struct StoredValue {
         return result
     }
 
-    /// Returns nil if `encoded` is malformed.
+    /// Decodes a value that was read from the backend. Returns nil if the bytes are malformed.
     static func decode(_ stored: consuming [UInt8]) -> StoredValue? {
         var encoded = stored
         var end = encoded.count - 9
@@ -69,7 +69,8 @@ struct ScanPage {
     /// The last key that the page covers, or nil if the page reaches the end of the range.
     var lastKey: [UInt8]?
 
-    /// Applies newer writes, in which nil is a deletion. `writes` are the first `limit` writes of the same range.
+    /// Merges newer writes into the page. A nil value is a deletion. `writes` are the first `limit` writes of the same
+    /// range.
     mutating func overlay(
         _ writes: [(key: [UInt8], value: StoredValue?)], reversed: Bool, limit: Int
     ) {
@@ -77,7 +78,7 @@ struct ScanPage {
         func order(_ a: [UInt8], _ b: [UInt8]) -> Int {
             reversed ? compareBytes(b, a) : compareBytes(a, b)
         }
-        // Beyond the end of either input, the other one alone would be incomplete.
+        // If `writes` was cut off by the limit, the page must end at the last write, or it could miss later writes.
         if writes.count == limit, lastKey.map({ order(lastWrite.key, $0) < 0 }) ?? true {
             lastKey = lastWrite.key
         }

@@ -37,14 +37,14 @@ package final class TaskState {
         }
     }
 
-    /// Opens the stores. The persistent ones use `persistentBackend`, or memory if it is nil. `close` closes the
-    /// backend. If this initializer throws, the caller must close it.
+    /// Opens the stores. Persistent stores use `persistentBackend`, or memory if that is nil. `close` closes the
+    /// backend. If this initializer throws, the caller must close the backend.
     package init(stores descriptors: [StoreDescriptor], persistentBackend: (any StateBackend)?)
         throws(StateStoreError)
     {
         let context = StoreContext()
         var groups = [try BackendGroup(InMemoryBackend())]
-        // The backend that can fail commits first.
+        // The persistent backend commits first, because only its writes can fail.
         if let persistentBackend { groups.insert(try BackendGroup(persistentBackend), at: 0) }
         var stores: [ByteStore] = []
         for descriptor in descriptors {
@@ -58,8 +58,8 @@ package final class TaskState {
 
     package func store(named name: String) -> ByteStore? { stores.first { $0.name == name } }
 
-    /// The estimated memory of the uncommitted writes, excluding the record caches. The owner must limit it by
-    /// committing early.
+    /// The estimated memory of the uncommitted writes, excluding the record caches. The stream thread commits early to
+    /// keep this memory within its limit.
     package var uncommittedBytes: Int { stores.reduce(0) { $0 + $1.keyspace.uncommittedBytes } }
 
     /// Connects the stores to an active task.
@@ -88,8 +88,8 @@ package final class TaskState {
                 + "store whenever that store is flushed. Disable caching for the store.")
     }
 
-    /// Commits all writes that have left the caches, and the changelog offsets. If this method throws, the owner must
-    /// close the task.
+    /// Commits the changelog offsets and all writes that the caches have flushed. If this method throws, the caller
+    /// must close the task.
     package func commit() throws(StateStoreError) {
         for group in groups {
             var batch: [StateMutation] = []
@@ -107,7 +107,7 @@ package final class TaskState {
         }
     }
 
-    /// Returns to the state of the last commit.
+    /// Discards all writes and offsets since the last commit.
     package func abort() {
         for store in stores { store.abort() }
     }

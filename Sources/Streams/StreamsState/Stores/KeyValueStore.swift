@@ -1,8 +1,6 @@
 public import Serialization
 
 /// A store that maps keys to timestamped values, ordered by the bytes of the serialized keys.
-///
-/// All methods throw ``StateStoreError`` or the error of a serde.
 public final class KeyValueStore<Key, Value> {
     private let access: StoreAccess
     private let codec: StoreCodec<Key, Value>
@@ -13,18 +11,21 @@ public final class KeyValueStore<Key, Value> {
     }
 
     /// Returns the value of `key`.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func get(_ key: Key) throws -> Value? {
         guard let stored = try access.value(for: codec.encode(key: key)) else { return nil }
         return try codec.value(stored)
     }
 
     /// Returns the value of `key` with its timestamp and headers.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func getTimestamped(_ key: Key) throws -> Timestamped<Value>? {
         try codec.timestamped(access.value(for: codec.encode(key: key)))
     }
 
-    /// Sets the value of `key`, or deletes it if `value` is nil. The timestamp and the headers default to those of
-    /// the record that is being processed.
+    /// Sets the value of `key`, or deletes it if `value` is nil. The timestamp and the headers are taken from the
+    /// current record by default.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func put(
         _ key: Key, _ value: Value?, timestamp: Int64? = nil, headers: [RecordHeader]? = nil
     ) throws {
@@ -33,7 +34,8 @@ public final class KeyValueStore<Key, Value> {
         )
     }
 
-    /// Sets the value of `key` unless it has one. Returns the existing value.
+    /// Sets the value of `key` if the key is absent. Returns the existing value if the key is present.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     @discardableResult
     public func putIfAbsent(_ key: Key, _ value: Value) throws -> Value? {
         if let existing = try get(key) { return existing }
@@ -42,6 +44,7 @@ public final class KeyValueStore<Key, Value> {
     }
 
     /// Deletes `key` and returns its value.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     @discardableResult
     public func delete(_ key: Key) throws -> Value? {
         let existing = try get(key)
@@ -49,7 +52,8 @@ public final class KeyValueStore<Key, Value> {
         return existing
     }
 
-    /// Iterates over the keys from `lower` through `upper`. A bound that is nil is open.
+    /// Iterates over the keys from `lower` through `upper`. A nil bound is unlimited.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func range(from lower: Key? = nil, through upper: Key? = nil, reversed: Bool = false)
         throws
         -> StoreIterator<StoreEntry<Key, Value>>
@@ -82,8 +86,8 @@ public final class KeyValueStore<Key, Value> {
             codec.encode(new.value, timestamp: new.timestamp, headers: new.headers), for: bytes)
     }
 
-    /// Sets the receiver of the writes that leave the cache. Returns false if the store has no cache. In that case
-    /// the listener is never called, and the caller forwards its updates itself.
+    /// Sets the listener that receives each write when the record cache flushes it. Returns false if the store has no
+    /// cache. In that case the listener is never called, and the caller forwards its updates itself.
     @usableFromInline
     package func setFlushListener(
         sendOldValues: Bool, _ listener: @escaping (StoreUpdate<Key, Value>) throws -> Void

@@ -4,7 +4,6 @@ public import Serialization
 ///
 /// A session expires when its end is at least the retention period before the latest end that was written. Range
 /// queries return the sessions of one key in the order of their ends. Times are in milliseconds since the Unix epoch.
-/// All methods throw ``StateStoreError`` or the error of a serde.
 public final class SessionStore<Key, Value> {
     private let access: StoreAccess
     private let codec: StoreCodec<Key, Value>
@@ -15,12 +14,14 @@ public final class SessionStore<Key, Value> {
     }
 
     /// Returns the value of the session with exactly these bounds.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func get(_ session: Windowed<Key>) throws -> Value? {
         try codec.timestamped(access.value(for: segmentedKey(session)))?.value
     }
 
-    /// Sets the value of a session, or deletes it if `value` is nil. The headers default to those of the record that
-    /// is being processed.
+    /// Sets the value of a session, or deletes it if `value` is nil. The headers are taken from the current record by
+    /// default.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func put(_ session: Windowed<Key>, _ value: Value?, headers: [RecordHeader]? = nil)
         throws
     {
@@ -29,9 +30,11 @@ public final class SessionStore<Key, Value> {
     }
 
     /// Deletes a session.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func remove(_ session: Windowed<Key>) throws { try put(session, nil) }
 
     /// Iterates over the sessions of `key` that end at or after `earliestEnd` and start at or before `latestStart`.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func findSessions(
         _ key: Key, earliestEnd: Int64 = 0, latestStart: Int64 = .max, reversed: Bool = false
     ) throws -> StoreIterator<StoreEntry<Windowed<Key>, Value>> {
@@ -44,8 +47,9 @@ public final class SessionStore<Key, Value> {
         }
     }
 
-    /// Iterates over the sessions of a range of keys that end within `ends` and start at or before `latestStart`. A
-    /// key bound that is nil is open. The sessions of different keys are not in time order.
+    /// Iterates over the sessions of a range of keys that end within `ends` and start at or before `latestStart`. A nil
+    /// key bound is unlimited. The sessions of different keys are not in time order.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func findAllSessions(
         fromKey lower: Key? = nil, throughKey upper: Key? = nil,
         ends: ClosedRange<Int64> = 0...Int64.max,
@@ -70,10 +74,10 @@ public final class SessionStore<Key, Value> {
         try access.retainedEntries(times: ends).map { try codec.entry(session($0), $1) }
     }
 
-    /// See `ByteStore.extendsRetentionWhenCached`.
+    /// Keeps expired entries readable for one more retention period if the store has a cache, as Kafka's cache does.
     package func extendRetentionWhenCached() { access.store.extendsRetentionWhenCached = true }
 
-    /// See `KeyValueStore.setFlushListener`.
+    /// Sets the listener that receives each write that the record cache flushes. Returns false if there is no cache.
     @usableFromInline
     package func setFlushListener(
         sendOldValues: Bool,

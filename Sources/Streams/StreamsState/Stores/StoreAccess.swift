@@ -1,13 +1,13 @@
 internal import Serialization
 
-/// A store together with the operations that its user may perform.
+/// A reference to a store with an access mode, which determines the writes that it allows and sees.
 package struct StoreAccess {
     package enum Mode: Sendable {
-        /// For the processors that own the store.
+        /// The mode of the processors that own the store.
         case readWrite
-        /// For the processors that read a global store.
+        /// The mode of the processors that read a global store, and of queries that may see uncommitted writes.
         case readOnly
-        /// For interactive queries, which must not see writes that may still be aborted.
+        /// The mode of interactive queries that must not see writes that a transaction may still abort.
         case committed
     }
 
@@ -46,8 +46,8 @@ package struct StoreAccess {
             for: key.encoded(in: store.segments), time: key.time, committedOnly: isCommittedOnly)
     }
 
-    /// Iterates over the windows or sessions in an inclusive range of keys and times, in the order of segment, key
-    /// and time. A key bound that is nil is open.
+    /// Iterates over the windows or sessions in an inclusive range of keys and times, in the order of segment, key and
+    /// time. A nil key bound is unlimited.
     func scan<Element>(
         keys: (lower: [UInt8]?, upper: [UInt8]?), times: (lower: Int64, upper: Int64),
         reversed: Bool,
@@ -81,7 +81,8 @@ package struct StoreAccess {
         return entries.sorted { ($0.0.time, $0.0.suffix) < ($1.0.time, $1.0.suffix) }
     }
 
-    /// Returns one range per segment. There are at most five, because a segment covers half the retention period.
+    /// Returns one key range per segment. The result has at most five ranges, because a segment covers half the
+    /// retention period.
     private func segmentRanges(keys: (lower: [UInt8]?, upper: [UInt8]?), times: ClosedRange<Int64>)
         -> [ByteRange]
     {
@@ -149,7 +150,7 @@ final class StoreCodec<Key, Value> {
         _ listener: @escaping (StoreUpdate<EntryKey, Value>) throws -> Void
     ) -> Bool {
         guard store.cache != nil else { return false }
-        // `TaskState.deactivate` breaks this reference cycle.
+        // The listener retains the store. `TaskState.deactivate` removes the listener and breaks the cycle.
         store.flushListener = (
             sendOldValues,
             { [self] update in

@@ -4,7 +4,7 @@
 /// not a snapshot: it may or may not return entries that were written ahead of its position.
 public final class StoreIterator<Element> {
     private var cursor: ByteCursor
-    /// Returns nil for an entry that the query excludes.
+    /// The function that deserializes an entry. It returns nil for an entry that the query excludes.
     private let decode: ([UInt8], StoredValue) throws -> Element?
 
     init(_ cursor: ByteCursor, decode: @escaping ([UInt8], StoredValue) throws -> Element?) {
@@ -23,11 +23,13 @@ public final class StoreIterator<Element> {
     }
 
     /// Calls `body` with each remaining element.
+    /// - Throws: ``StateStoreError``, or the error of a serde or of `body`.
     public func forEach(_ body: (Element) throws -> Void) throws {
         while let element = try next() { try body(element) }
     }
 
     /// Returns the remaining elements, but no more than `limit`.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func collect(limit: Int = .max) throws -> [Element] {
         var elements: [Element] = []
         while elements.count < limit, let element = try next() { elements.append(element) }
@@ -35,17 +37,17 @@ public final class StoreIterator<Element> {
     }
 }
 
-/// A position in a scan over several ranges of local keys.
+/// A position in a scan over several ranges of backend keys.
 struct ByteCursor {
     private let store: ByteStore
     private let committedOnly: Bool
     private let firstTime: Int64?
     private let reversed: Bool
-    /// The ranges that remain, with the current one last.
+    /// The key ranges that remain to be scanned. The current range is the last element.
     private var ranges: [ByteRange]
     private var page: [(key: [UInt8], value: StoredValue)] = []
     private var position = 0
-    /// Pages start small, because many queries read only their first entries.
+    /// The number of entries in the next page. It starts small, because many queries read only a few entries.
     private var pageSize: Int
 
     /// Creates a cursor over `ranges`, which are in ascending order. It may omit windows and sessions before

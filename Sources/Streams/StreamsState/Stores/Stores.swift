@@ -5,7 +5,7 @@ public import Serialization
 ///
 ///     let counts = Stores.keyValue("counts", key: .string, value: .int64).withCaching()
 ///
-/// As in Kafka, a store is persistent and logged, and has no cache, unless its definition is changed.
+/// As in Kafka, a store is persistent, has a changelog, and has no cache by default.
 public enum Stores {
     /// Defines a ``KeyValueStore``.
     public static func keyValue<Key, Value>(_ name: String, key: Serde<Key>, value: Serde<Value>)
@@ -71,8 +71,10 @@ public struct StoreDefinition<Store>: AnyStoreDefinition {
         self.open = open
     }
 
+    /// The name of the store, which is also part of the name of its changelog topic.
     public var name: String { configuration.name }
 
+    /// The type-erased form in which a topology keeps this definition.
     public var erased: ErasedStoreDefinition {
         ErasedStoreDefinition(
             configuration: configuration, storeType: ObjectIdentifier(Store.self), definition: self)
@@ -112,8 +114,9 @@ public struct StoreDefinition<Store>: AnyStoreDefinition {
 
 /// A ``StoreDefinition`` of any type.
 public protocol AnyStoreDefinition: Sendable {
+    /// The name of the store.
     var name: String { get }
-    /// The form in which a topology keeps the definition.
+    /// The type-erased form in which a topology keeps the definition.
     var erased: ErasedStoreDefinition { get }
 }
 

@@ -1,9 +1,10 @@
 /// One version of a key's value. Times are in milliseconds since the Unix epoch.
 public struct VersionedRecord<Value> {
+    /// The value of this version.
     public var value: Value
     /// The time from which the version is valid.
     public var timestamp: Int64
-    /// The time at which the next version or a deletion replaces it, or nil for the latest version.
+    /// The time at which the next version or a deletion replaces this version, or nil for the latest version.
     public var validTo: Int64?
 }
 
@@ -22,7 +23,7 @@ public enum VersionedPutResult: Hashable, Sendable {
 
 /// A store that keeps the earlier values of each key for a history retention period (KIP-889).
 ///
-/// Times are in milliseconds since the Unix epoch. All methods throw ``StateStoreError`` or the error of a serde.
+/// Times are in milliseconds since the Unix epoch.
 public final class VersionedStore<Key, Value> {
     private let access: StoreAccess
     private let codec: StoreCodec<Key, Value>
@@ -33,10 +34,12 @@ public final class VersionedStore<Key, Value> {
     }
 
     /// Returns the latest version of `key`, or nil if it was deleted.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func get(_ key: Key) throws -> VersionedRecord<Value>? { try get(key, asOf: .max) }
 
-    /// Returns the version of `key` that was valid at `timestamp`. Before the history retention period, only the
-    /// latest version can be returned.
+    /// Returns the version of `key` that was valid at `timestamp`. If `timestamp` is older than the history retention
+    /// period, this method can return only the latest version.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func get(_ key: Key, asOf timestamp: Int64) throws -> VersionedRecord<Value>? {
         let key = try codec.encode(key: key)
         guard let version = try version(of: key, atOrBefore: timestamp), !version.isTombstone else {
@@ -49,6 +52,7 @@ public final class VersionedStore<Key, Value> {
     }
 
     /// Returns the oldest `limit` versions of `key` that were valid at any time in `times`, in time order (KIP-968).
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func versions(
         of key: Key, during times: ClosedRange<Int64> = 0...Int64.max, limit: Int = 10_000
     )
@@ -74,6 +78,7 @@ public final class VersionedStore<Key, Value> {
     }
 
     /// Adds a version that is valid from `timestamp`, or a deletion if `value` is nil.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     @discardableResult
     public func put(_ key: Key, _ value: Value?, timestamp: Int64) throws -> VersionedPutResult {
         let key = try codec.encode(key: key)
@@ -87,6 +92,7 @@ public final class VersionedStore<Key, Value> {
 
     /// Deletes `key` from `timestamp` on. Returns the version that was valid at that time, or nil if the deletion is
     /// older than the history retention period.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     @discardableResult
     public func delete(_ key: Key, timestamp: Int64) throws -> VersionedRecord<Value>? {
         let existing = try get(key, asOf: timestamp)

@@ -4,7 +4,7 @@ public import Serialization
 ///
 /// A window expires when its start is at least the retention period before the latest start that was written. Range
 /// queries have inclusive bounds and return the windows of one key in time order. Times are in milliseconds since the
-/// Unix epoch. All methods throw ``StateStoreError`` or the error of a serde.
+/// Unix epoch.
 public final class WindowStore<Key, Value> {
     private let access: StoreAccess
     private let codec: StoreCodec<Key, Value>
@@ -21,18 +21,21 @@ public final class WindowStore<Key, Value> {
     }
 
     /// Returns the value of one window. In a store that retains duplicates, use `fetch(_:from:through:)` instead.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func get(_ key: Key, windowStart: Int64) throws -> Value? {
         try getTimestamped(key, windowStart: windowStart)?.value
     }
 
     /// Returns the value of one window with its timestamp and headers.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func getTimestamped(_ key: Key, windowStart: Int64) throws -> Timestamped<Value>? {
         let key = SegmentedKey(key: try codec.encode(key: key), time: windowStart, suffix: 0)
         return try codec.timestamped(access.value(for: key))
     }
 
-    /// Sets the value of a window, or deletes it if `value` is nil. A store that retains duplicates adds the value
-    /// and ignores nil. The timestamp and the headers default to those of the record that is being processed.
+    /// Sets the value of a window, or deletes it if `value` is nil. A store that retains duplicates adds the value and
+    /// ignores nil. The timestamp and the headers are taken from the current record by default.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func put(
         _ key: Key, _ value: Value?, windowStart: Int64, timestamp: Int64? = nil,
         headers: [RecordHeader]? = nil
@@ -48,6 +51,7 @@ public final class WindowStore<Key, Value> {
     }
 
     /// Iterates over the windows of `key` that start from `earliest` through `latest`.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func fetch(
         _ key: Key, from earliest: Int64, through latest: Int64, reversed: Bool = false
     ) throws
@@ -60,8 +64,9 @@ public final class WindowStore<Key, Value> {
         }
     }
 
-    /// Iterates over the windows of a range of keys that start from `earliest` through `latest`. A key bound that is
-    /// nil is open. As in Kafka, the windows of different keys are not in time order.
+    /// Iterates over the windows of a range of keys that start from `earliest` through `latest`. A nil key bound is
+    /// unlimited. As in Kafka, the windows of different keys are not in time order.
+    /// - Throws: ``StateStoreError``, or the error of a serde.
     public func fetchAll(
         fromKey lower: Key? = nil, throughKey upper: Key? = nil, from earliest: Int64 = 0,
         through latest: Int64 = .max, reversed: Bool = false
@@ -97,10 +102,10 @@ public final class WindowStore<Key, Value> {
         }
     }
 
-    /// See `ByteStore.extendsRetentionWhenCached`.
+    /// Keeps expired entries readable for one more retention period if the store has a cache, as Kafka's cache does.
     package func extendRetentionWhenCached() { access.store.extendsRetentionWhenCached = true }
 
-    /// See `KeyValueStore.setFlushListener`.
+    /// Sets the listener that receives each write that the record cache flushes. Returns false if there is no cache.
     @usableFromInline
     package func setFlushListener(
         sendOldValues: Bool,

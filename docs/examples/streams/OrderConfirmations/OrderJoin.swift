@@ -15,7 +15,7 @@ struct OrderJoin: Processor {
     static let retention: Int64 = 3_600_000
 
     static let orders = Stores.keyValue("orders", key: .string, value: Serde<Order>.json())
-    /// The IDs of the orders that need attention, by time.
+    /// The IDs of the orders, keyed by the time of their deadline or their deletion.
     static let timers = Stores.keyValue("timers", key: .int64, value: .list(.string))
 
     private let context: ProcessorContext<String, OrderConfirmation>

@@ -1,6 +1,6 @@
 import MartletStreams
 
-// The code in the guides of docs/streams. It is here so that the build checks it.
+// The code in the guides of docs/streams. This file exists so that the build compiles the snippets.
 
 func configureErrorHandling(_ configuration: inout StreamsConfiguration) {
     configuration.processing.deadLetterTopic = "word-count-errors"
