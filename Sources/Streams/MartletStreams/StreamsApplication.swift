@@ -69,7 +69,9 @@ public final class StreamsApplication: Sendable {
             try await onControlLoop(isCancellable: false) { [self] control, done in
                 guard control.instance == nil else {
                     throw ApplicationError(
-                        .invalidState, "The application has already run. Create another one.")
+                        .invalidState,
+                        "run() can be called only once. Create a new StreamsApplication to run again."
+                    )
                 }
                 let instance = StreamsInstance(
                     plan: plan, settings: settings, environment: environment, status: status

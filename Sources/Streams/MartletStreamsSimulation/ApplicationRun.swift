@@ -196,7 +196,10 @@ final class ApplicationRun: @unchecked Sendable {
         let deadline = time.now + Self.recoveryTimeout + commits
         while !condition() {
             try check()
-            guard time.now < deadline else { throw failure(problem) }
+            guard time.now < deadline else {
+                let cause = client.lastRequestError.map { " The last request error was: \($0)" }
+                throw failure(problem + (cause ?? ""))
+            }
             time.advance(.milliseconds(300))
             // Start any instance that was still shutting down when its scheduled restart was due.
             for instance in instances where instance.failure == nil { instance.start() }

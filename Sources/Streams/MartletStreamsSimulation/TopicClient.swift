@@ -26,6 +26,8 @@ final class TopicClient: @unchecked Sendable {
     private var pendingRecords = 0
     /// The first error from producing the input.
     private(set) var failure: ClientError?
+    /// The latest error from fetching metadata or offsets.
+    private(set) var lastRequestError: ClientError?
 
     init(_ cluster: SimulatedCluster, groupID: String) {
         time = cluster.time
@@ -55,6 +57,7 @@ final class TopicClient: @unchecked Sendable {
         do {
             return try wait(start)
         } catch {
+            lastRequestError = error
             return nil
         }
     }

@@ -71,18 +71,11 @@ public struct TopologySimulation {
         _ records: [StreamRecord<Key, Value>], to topic: String, key: Serde<Key>,
         value: Serde<Value>
     ) throws {
-        let serialized = try records.map { record in
-            func context(isKey: Bool) -> SerializationContext {
-                SerializationContext(topic: topic, isKey: isKey, headers: record.headers)
-            }
+        let serialized = try records.map { typed in
+            let record = try typed.serialized(for: topic, keySerde: key, valueSerde: value)
             return ProducerRecord(
-                topic: Identifier(topic),
-                key: try record.key.map {
-                    SharedBytes(try key.serialize($0, context: context(isKey: true)))
-                },
-                value: try record.value.map {
-                    SharedBytes(try value.serialize($0, context: context(isKey: false)))
-                },
+                topic: Identifier(topic), key: record.key.map { SharedBytes($0) },
+                value: record.value.map { SharedBytes($0) },
                 headers: record.headers.map {
                     .init($0.key, value: $0.value.map { SharedBytes($0) })
                 },
@@ -124,16 +117,11 @@ public struct SimulationOutput {
                 .invalidState,
                 "The simulation did not read \(topic). Pass it to run(seed:reading:).")
         }
-        return try records.map { record in
-            func context(isKey: Bool) -> SerializationContext {
-                SerializationContext(topic: topic, isKey: isKey, headers: record.headers)
-            }
-            return StreamRecord(
-                key: try record.key.map { try key.deserialize($0, context: context(isKey: true)) },
-                value: try record.value.map {
-                    try value.deserialize($0, context: context(isKey: false))
-                },
-                timestamp: record.timestamp, headers: record.headers)
+        return try records.map {
+            try StreamRecord(
+                key: $0.key, value: $0.value, timestamp: $0.timestamp, headers: $0.headers
+            )
+            .deserialized(from: topic, keySerde: key, valueSerde: value)
         }
     }
 }

@@ -27,12 +27,10 @@ public final class TestInputTopic<Key, Value> {
     public func pipe(
         key: Key? = nil, value: Value?, timestamp: Int64? = nil, headers: [RecordHeader] = []
     ) throws {
-        let keyContext = SerializationContext(topic: topic, isKey: true, headers: headers)
-        let valueContext = SerializationContext(topic: topic, isKey: false, headers: headers)
-        let record = StreamRecord(
-            key: try key.map { try serdes.key.serialize($0, context: keyContext) },
-            value: try value.map { try serdes.value.serialize($0, context: valueContext) },
-            timestamp: timestamp ?? time, headers: headers)
+        let record = try StreamRecord(
+            key: key, value: value, timestamp: timestamp ?? time, headers: headers
+        )
+        .serialized(for: topic, keySerde: serdes.key, valueSerde: serdes.value)
         if timestamp == nil { time = time.saturatingAdd(step) }
         try driver.pipe(record, to: topic)
     }
@@ -65,17 +63,8 @@ public struct TestOutputTopic<Key, Value> {
     /// Returns up to `limit` records, in the order in which they were written.
     /// - Throws: The error of a serde.
     public func readRecords(limit: Int = .max) throws -> [StreamRecord<Key, Value>] {
-        try driver.readRawRecords(from: topic, limit: limit).map { record in
-            let keyContext = SerializationContext(
-                topic: topic, isKey: true, headers: record.headers)
-            let valueContext = SerializationContext(
-                topic: topic, isKey: false, headers: record.headers)
-            return StreamRecord(
-                key: try record.key.map { try keySerde.deserialize($0, context: keyContext) },
-                value: try record.value.map {
-                    try valueSerde.deserialize($0, context: valueContext)
-                },
-                timestamp: record.timestamp, headers: record.headers)
+        try driver.readRawRecords(from: topic, limit: limit).map {
+            try $0.deserialized(from: topic, keySerde: keySerde, valueSerde: valueSerde)
         }
     }
 

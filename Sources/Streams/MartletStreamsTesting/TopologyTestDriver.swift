@@ -110,7 +110,7 @@ public final class TopologyTestDriver {
 
     /// The number of records that were late or invalid, or that an error handler skipped.
     public var droppedRecords: Int {
-        task.counters.droppedRecords + (global?.counters.droppedRecords ?? 0)
+        task.totals.droppedRecords + (global?.totals.droppedRecords ?? 0)
     }
 
     /// Returns a store, which the test may read and write.

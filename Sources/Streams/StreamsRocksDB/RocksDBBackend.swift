@@ -51,7 +51,7 @@ internal import StreamsState
             throw StateStoreError(
                 .unsupported,
                 "Cannot add store \(name), because \(path) already has \(Self.keyspacesMax) stores. Delete the "
-                    + "directory to remove the unused ones.")
+                    + "directory to remove the unused stores.")
         }
         try write([.put(keyspace: Self.catalog, key: key, value: Array(String(number).utf8))])
         return number

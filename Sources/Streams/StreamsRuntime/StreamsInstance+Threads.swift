@@ -88,7 +88,7 @@ extension StreamsInstance {
         status.update { $0.metrics.uncaughtErrors += 1 }
         switch isActive ? settings.runtime.uncaughtErrorHandler(error) : .stopInstance {
         case .replaceThread:
-            log.write(.error, "Thread \(index) restarts. \(error)")
+            log.write(.error, "Thread \(index) is restarting after an error. \(error)")
             handle.post { $0.resume() }
         case .stopInstance: fail(error)
         case .stopApplication: fail(error, stopsApplication: true)

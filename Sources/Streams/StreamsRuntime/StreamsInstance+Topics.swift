@@ -67,8 +67,9 @@ extension StreamsInstance {
         let problem = "No topic matches the patterns \(empty.sourcePatterns)."
         guard waited < settings.runtime.missingTopicTimeout else {
             throw ApplicationError(
-                .missingTopics, "\(problem) Create one, and start the application again.")
+                .missingTopics,
+                "\(problem) Create a matching topic, and start the application again.")
         }
-        log.warn(about: "patterns", "\(problem) The application waits for one.")
+        log.warn(about: "patterns", "\(problem) The application is waiting for a matching topic.")
     }
 }

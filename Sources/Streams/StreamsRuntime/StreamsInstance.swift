@@ -163,7 +163,7 @@ package final class StreamsInstance {
         guard state != .stopped, state != .failed, failure == nil else { return }
         failure = error
         self.stopsApplication = stopsApplication
-        log.write(.error, "The instance stops. \(error)")
+        log.write(.error, "The instance is stopping because of an error. \(error)")
         close(CloseOptions())
     }
 

@@ -215,7 +215,6 @@ public final class FixedKeyProcessorContext<Key, Value>: ProcessingContext {
 /// A processor or a sink in one task, without its record types.
 protocol AnyProcessorNode: AnyObject {
     var name: String { get }
-    var processedRecords: Int { get }
     func close() throws
 }
 
@@ -223,7 +222,6 @@ protocol AnyProcessorNode: AnyObject {
 /// this node and its descendants.
 final class ProcessorNode<Key, Value>: AnyProcessorNode {
     let name: String
-    private(set) var processedRecords = 0
     private let processor: any Processor<Key, Value>
     private let task: TaskContext
 
@@ -234,7 +232,6 @@ final class ProcessorNode<Key, Value>: AnyProcessorNode {
     }
 
     func receive(_ record: StreamRecord<Key, Value>) throws {
-        processedRecords &+= 1
         do {
             try processor.process(record)
         } catch {

@@ -7,10 +7,10 @@ public struct ProcessingOptions: Sendable {
     /// (`max.task.idle.ms`, KIP-695). At zero, the task waits only for inputs with lag. At nil, it never waits.
     public var maxTaskIdle: Duration? = .zero
 
-    /// The number of buffered records above which fetching from a partition pauses (`buffered.records.per.partition`).
+    /// The number of records of a partition at which a task stops decoding batches (`buffered.records.per.partition`).
     public var bufferedRecordsPerPartition = 1000
 
-    /// The number of buffered bytes above which fetching from a partition pauses.
+    /// The number of decoded bytes of a partition at which a task stops decoding batches.
     public var bufferedBytesPerPartition = 16 << 20
 
     /// The timestamp policy of sources without their own extractor (`default.timestamp.extractor`).

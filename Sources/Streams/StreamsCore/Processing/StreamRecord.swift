@@ -33,6 +33,33 @@ public struct StreamRecord<Key, Value> {
     }
 }
 
+extension StreamRecord {
+    /// Returns the record with its key and value serialized for `topic`.
+    package func serialized(for topic: String, keySerde: Serde<Key>, valueSerde: Serde<Value>)
+        throws
+        -> StreamRecord<[UInt8], [UInt8]>
+    {
+        try converted(topic: topic, keySerde.serialize, valueSerde.serialize)
+    }
+
+    /// Returns the record with its key and value deserialized from the bytes of `topic`.
+    package func deserialized<NewKey, NewValue>(
+        from topic: String, keySerde: Serde<NewKey>, valueSerde: Serde<NewValue>
+    ) throws -> StreamRecord<NewKey, NewValue> where Key == [UInt8], Value == [UInt8] {
+        try converted(topic: topic, keySerde.deserialize, valueSerde.deserialize)
+    }
+
+    private func converted<NewKey, NewValue>(
+        topic: String, _ convertKey: (Key, SerializationContext) throws -> NewKey,
+        _ convertValue: (Value, SerializationContext) throws -> NewValue
+    ) throws -> StreamRecord<NewKey, NewValue> {
+        let keyContext = SerializationContext(topic: topic, isKey: true, headers: headers)
+        let valueContext = SerializationContext(topic: topic, isKey: false, headers: headers)
+        return try withKey(key.map { try convertKey($0, keyContext) })
+            .withValue(value.map { try convertValue($0, valueContext) })
+    }
+}
+
 extension StreamRecord: Equatable where Key: Equatable, Value: Equatable {}
 extension StreamRecord: Sendable where Key: Sendable, Value: Sendable {}
 

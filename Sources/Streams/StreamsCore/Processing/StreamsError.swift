@@ -30,7 +30,7 @@ public struct StreamsError: Error, CustomStringConvertible {
     public let cause: any Error
 
     package init(
-        kind: Kind, taskID: StreamTaskID, processor: String?, input: InputPosition?,
+        kind: Kind, taskID: StreamTaskID, processor: String? = nil, input: InputPosition? = nil,
         cause: any Error
     ) {
         self.kind = kind

@@ -1,23 +1,6 @@
 internal import Serialization
 internal import StreamsState
 
-/// The totals of a task since it was created.
-package struct TaskCounters: Hashable, Sendable {
-    package var processedRecords = 0
-    package var consumedBytes = 0
-    /// Records that were late or invalid, or that an error handler skipped.
-    package var droppedRecords = 0
-    package var punctuations = 0
-    /// Records that were passed to the collector, including changelog and dead-letter records.
-    package var producedRecords = 0
-    package var producedBytes = 0
-    package var deadLetters = 0
-    /// Records that were processed although another input of the task was empty.
-    package var enforcedProcessing = 0
-    /// The largest difference between stream time and the timestamp of a record, in milliseconds.
-    package var maxLateness: Int64 = 0
-}
-
 /// The report of a dropped record.
 package struct DroppedRecord: Sendable {
     package let processor: String?
@@ -44,11 +27,13 @@ final class TaskContext: ChangelogWriter {
     var streamTime: Int64 = -1
     /// The serialized form of the record that is being processed.
     var input: InputRecord?
+    /// The topic of `input`.
+    var inputTopic = ""
     /// False while processors are created or closed.
     var canForward = false
     var isCommitRequested = false
     var processorMetadata: [String: Int64] = [:]
-    var counters = TaskCounters()
+    var totals = ProcessingTotals()
     let streamTimePunctuations = PunctuationQueue()
     let wallClockPunctuations = PunctuationQueue()
     var quietInputHooks: [Hook] = []
@@ -76,6 +61,7 @@ final class TaskContext: ChangelogWriter {
     func enter(topic: String, offset: Int64, timestamp: Int64) {
         // Comparing identical strings is cheaper than retaining and releasing them.
         if stores.record.topic != topic { stores.record.topic = topic }
+        if inputTopic != topic { inputTopic = topic }
         stores.record.partition = id.partition
         stores.record.offset = offset
         stores.record.timestamp = timestamp
@@ -94,8 +80,8 @@ final class TaskContext: ChangelogWriter {
     // MARK: Output
 
     func send(_ record: consuming OutputRecord) throws(StreamsError) {
-        counters.producedRecords += 1
-        counters.producedBytes += (record.key?.count ?? 0) + (record.value?.count ?? 0)
+        totals.producedRecords += 1
+        totals.producedBytes += (record.key?.count ?? 0) + (record.value?.count ?? 0)
         guard let collector else { return }
         let processor = record.origin.processor
         do {
@@ -117,7 +103,7 @@ final class TaskContext: ChangelogWriter {
     // MARK: Errors
 
     func drop(in processor: String?, at input: InputPosition?, reason: @autoclosure () -> String) {
-        counters.droppedRecords += 1
+        totals.droppedRecords += 1
         onDrop?(DroppedRecord(processor: processor, input: input, reason: reason()))
     }
 
@@ -140,7 +126,8 @@ final class TaskContext: ChangelogWriter {
         let located = failure(kind, error, in: processor)
         if error is StreamsError || located.kind == .state { throw located }
         // A cache or buffer can emit the result of an earlier input record, whose bytes are no longer available.
-        let raw = stores.record.topic != nil && input?.offset == stores.record.offset ? input : nil
+        let raw =
+            stores.record.topic == inputTopic && input?.offset == stores.record.offset ? input : nil
         try handle(
             located,
             record: FailedRecord(
@@ -162,7 +149,7 @@ final class TaskContext: ChangelogWriter {
                 [($0, deadLetter(for: error, record))]
             } ?? []
         for (topic, letter) in deadLetters where collector != nil {
-            counters.deadLetters += 1
+            totals.deadLetters += 1
             try send(
                 OutputRecord(
                     topic: topic, partitioning: .byKey, key: letter.key, value: letter.value,

@@ -31,7 +31,7 @@ package final class GlobalTask {
     /// The global stores, which the thread passes to `StreamTask.start`.
     package var stores: GlobalStores { GlobalStores(state: state) }
     package var topics: [String] { subtopology.sourceTopics }
-    package var counters: TaskCounters { context.counters }
+    package var totals: ProcessingTotals { context.totals }
 
     /// The callback for each dropped record.
     package var onDrop: ((DroppedRecord) -> Void)? {
@@ -53,7 +53,7 @@ package final class GlobalTask {
         guard let (reader, store) = inputs[topic] else {
             preconditionFailure("\(topic) is not a global topic")
         }
-        context.wallClockTime = now
+        (context.wallClockTime, context.inputTopic) = (now, topic)
         for record in records {
             context.input = record
             context.stores.record = RecordContext(
@@ -61,8 +61,8 @@ package final class GlobalTask {
                 timestamp: record.timestamp,
                 headers: record.headers)
             guard let timestamp = try reader.load(record, -1) else { continue }
-            context.counters.processedRecords += 1
-            context.counters.consumedBytes += record.byteCount
+            context.totals.processedRecords += 1
+            context.totals.consumedBytes += record.byteCount
             context.stores.record.timestamp = timestamp
             try reader.forward()
         }

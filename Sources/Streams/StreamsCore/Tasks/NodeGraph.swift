@@ -1,6 +1,6 @@
 /// The connected instances of a sub-topology's nodes in one task.
 struct NodeGraph {
-    private(set) var nodes: [any AnyProcessorNode] = []
+    private var nodes: [any AnyProcessorNode] = []
     private var sources: [String: NodeDefinition.Source] = [:]
 
     /// Creates the processors in topology order. If this method throws, the caller must still call `close`.

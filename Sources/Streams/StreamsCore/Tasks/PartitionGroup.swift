@@ -11,7 +11,6 @@ final class RecordQueue {
     var lag: Int64?
     /// The wall-clock time at which the task stops waiting for this partition.
     var idleDeadline: Int64?
-    private(set) var byteCount = 0
     private var records: [InputRecord] = []
     private var start = 0
 
@@ -27,7 +26,6 @@ final class RecordQueue {
     var nextOffset: Int64? { count > 0 ? records[start].offset : position }
 
     func append(_ fetched: [InputRecord]) {
-        for record in fetched { byteCount += record.byteCount }
         if count == 0 {
             records = fetched
         } else {
@@ -38,7 +36,6 @@ final class RecordQueue {
     }
 
     func removeHead() {
-        byteCount -= records[start].byteCount
         headTimestamp = nil
         start += 1
         if start == records.count { (records, start) = ([], 0) }

@@ -51,7 +51,7 @@ package final class StandbyTask {
                     let input = InputPosition(
                         topic: topic, partition: id.partition, offset: record.offset)
                     throw StreamsError(
-                        kind: .state, taskID: id, processor: nil, input: input, cause: error)
+                        kind: .state, taskID: id, input: input, cause: error)
                 }
                 restoredRecords += 1
             }
@@ -65,7 +65,7 @@ package final class StandbyTask {
         do {
             try state.commit()
         } catch {
-            throw StreamsError(kind: .state, taskID: id, processor: nil, input: nil, cause: error)
+            throw StreamsError(kind: .state, taskID: id, cause: error)
         }
     }
 }

@@ -14,6 +14,8 @@ package final class StreamTask {
     /// The latest wall-clock time at which the task is known to have received all records of its inputs. The wall clock
     /// advances stream time only up to this time.
     package var inputCompleteTime = Int64.max
+    /// The largest difference between stream time and the timestamp of a record, in milliseconds.
+    package private(set) var maxLateness: Int64 = 0
 
     private let context: TaskContext
     private var graph = NodeGraph()
@@ -127,12 +129,6 @@ package final class StreamTask {
     /// Returns the offset of the input's next record to process, or nil if it is unknown.
     package func nextOffset(ofInput input: Int) -> Int64? { group.queues[input].nextOffset }
 
-    /// Returns true if fetching for the input must pause, because its buffer is full.
-    package func isFull(input: Int) -> Bool {
-        group.queues[input].count > context.options.bufferedRecordsPerPartition
-            || group.queues[input].byteCount > context.options.bufferedBytesPerPartition
-    }
-
     // MARK: Processing
 
     /// Processes up to `limit` records and runs the stream-time punctuations that become due. It stops early if the
@@ -141,7 +137,7 @@ package final class StreamTask {
         context.wallClockTime = now
         var count = 0
         while count < limit, group.isReady(now: now, maxIdle: maxIdle) {
-            if group.hasEmptyQueue { context.counters.enforcedProcessing += 1 }
+            if group.hasEmptyQueue { context.totals.enforcedProcessing += 1 }
             guard let (timestamp, input) = group.poll() else { break }
             needsCommit = true
             try processHead(of: group.queues[input], timestamp: timestamp)
@@ -160,10 +156,9 @@ package final class StreamTask {
         let record = queue.head
         queue.partitionTime = max(queue.partitionTime, timestamp)
         context.streamTime = max(context.streamTime, timestamp)
-        context.counters.maxLateness = max(
-            context.counters.maxLateness, context.streamTime - timestamp)
-        context.counters.processedRecords += 1
-        context.counters.consumedBytes += record.byteCount
+        maxLateness = max(maxLateness, context.streamTime - timestamp)
+        context.totals.processedRecords += 1
+        context.totals.consumedBytes += record.byteCount
         context.enter(topic: queue.topic, offset: record.offset, timestamp: timestamp)
         if !record.headers.isEmpty { context.stores.record.headers = record.headers }
         context.input = consume record
@@ -217,7 +212,7 @@ package final class StreamTask {
         try queue.runDue(at: time) { punctuation throws(StreamsError) in
             guard let callback = punctuation.callback else { return }
             needsCommit = true
-            context.counters.punctuations += 1
+            context.totals.punctuations += 1
             try run((punctuation.processor, callback), at: time)
         }
     }
@@ -313,16 +308,10 @@ package final class StreamTask {
     /// The largest timestamp that the task has processed, or -1 before the first record.
     package var streamTime: Int64 { context.streamTime }
 
-    package var bufferedRecords: Int { group.queues.reduce(0) { $0 + $1.count } }
-
-    package var counters: TaskCounters {
-        var counters = context.counters
-        counters.droppedRecords += context.stores.expiredWrites
-        return counters
+    package var totals: ProcessingTotals {
+        var totals = context.totals
+        totals.droppedRecords += context.stores.expiredWrites
+        return totals
     }
 
-    /// The number of records that each processor and sink has received, in topology order.
-    package var processedRecordsByNode: [(node: String, count: Int)] {
-        graph.nodes.map { ($0.name, $0.processedRecords) }
-    }
 }

@@ -42,7 +42,9 @@ extension Serde {
             },
             deserialize: { bytes, context in
                 let end = bytes.count - suffix
-                guard end >= 0 else { throw SerializationError("The windowed key is too short.") }
+                guard end >= 0 else {
+                    throw SerializationError("The key is too short to contain a window.")
+                }
                 let key = try inner.deserialize(Array(bytes[..<end]), context: context)
                 return Windowed(key, window: read(bytes, end))
             })

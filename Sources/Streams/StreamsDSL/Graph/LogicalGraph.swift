@@ -111,7 +111,7 @@ final class LogicalGraph {
             let members = Set(group).intersection(sources).sorted()
             guard Set(members.compactMap { explicitPartitions[$0] }).count <= 1 else {
                 throw TopologyError(
-                    "The inputs \(members) of a join have different partition counts. Repartition them equally."
+                    "The inputs \(members) of a join have different partition counts. Use one count for all inputs."
                 )
             }
             if members.count > 1 { try topology.copartition(sources: members) }

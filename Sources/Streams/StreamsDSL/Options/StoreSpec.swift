@@ -35,7 +35,7 @@ extension Optional {
     func required<T>(by user: String) throws(TopologyError) -> Serde<T> where Wrapped == Serde<T> {
         guard let self else {
             throw TopologyError(
-                "\(user) has no serde for \(T.self). Pass one to the operator, or conform the type to "
+                "\(user) has no serde for \(T.self). Pass a serde to the operator, or conform the type to "
                     + "DefaultSerdeProviding.")
         }
         return self
@@ -75,7 +75,8 @@ struct StoreSpec<Key, Value>: Sendable {
             return configured(Stores.keyValue(name, key: key, value: value))
         }
         guard settings.name != nil else {
-            throw TopologyError("The versioned store \(name) has no name. Give it one.")
+            throw TopologyError(
+                "The versioned store \(name) has no name. Set a name in Materialized.")
         }
         return configured(Stores.versioned(name, key: key, value: value, historyRetention: history))
             .withHeaders(false)

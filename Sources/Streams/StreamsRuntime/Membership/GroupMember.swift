@@ -96,7 +96,12 @@ final class GroupMember {
                 switch result {
                 case .success(let reply):
                     machine.described(reply.response.member(memberID), now: now)
-                case .failure: machine.described(nil, now: now)
+                case .failure(let error):
+                    machine.described(nil, now: now)
+                        + [
+                            .warn(
+                                "Fetching the member's assignment failed and is retried: \(error)")
+                        ]
                 }
             }
         }

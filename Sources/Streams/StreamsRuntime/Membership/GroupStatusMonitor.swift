@@ -42,7 +42,8 @@ struct GroupStatusMonitor {
                         .missingTopics,
                         "\(detail) Create the topics, and start the application again.")
                 }
-                warnings.append("\(detail) The application waits for them.")
+                warnings.append(
+                    "\(detail) The application is waiting for the topics to be created.")
             case .missingInternalTopics:
                 if age >= max(options.taskTimeout, Self.topicCreationTime) {
                     throw ApplicationError(

@@ -54,7 +54,7 @@ final class TaskStateTable {
             return state
         } catch {
             unlock(id)
-            throw StreamsError(kind: .state, taskID: id, processor: nil, input: nil, cause: error)
+            throw StreamsError(kind: .state, taskID: id, cause: error)
         }
     }
 
@@ -111,7 +111,7 @@ final class TaskStateTable {
         do {
             try removeDirectory(of: id)
         } catch {
-            throw StreamsError(kind: .state, taskID: id, processor: nil, input: nil, cause: error)
+            throw StreamsError(kind: .state, taskID: id, cause: error)
         }
     }
 
@@ -131,7 +131,9 @@ final class TaskStateTable {
                 guard lock(id, requestsRelease: false) else { continue }
                 defer { unlock(id) }
                 try removeDirectory(of: id)
-                log.write(.info, "Deleted the local state of task \(id), which runs elsewhere.")
+                log.write(
+                    .info,
+                    "Deleted the local state of task \(id), which is no longer assigned here.")
             }
         } catch {
             log.warn(about: "cleanup", "Obsolete task state could not be deleted: \(error)")
@@ -153,7 +155,7 @@ final class TaskStateTable {
         } catch {
             log.write(
                 .warning,
-                "The state of task \(id) did not close cleanly, so its next start restores more: \(error)"
+                "The state of task \(id) did not close cleanly, so more changelog records must be restored:  \(error)"
             )
         }
     }

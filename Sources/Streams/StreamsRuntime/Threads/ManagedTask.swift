@@ -100,7 +100,7 @@ final class ManagedTask {
     }
 
     var totals: ProcessingTotals {
-        var totals = active.map { ProcessingTotals($0.counters) } ?? ProcessingTotals()
+        var totals = active?.totals ?? ProcessingTotals()
         totals.restoredRecords = restorer.restoredRecords
         return totals
     }
@@ -116,7 +116,7 @@ final class ManagedTask {
         return TaskMetrics(
             id: id, role: role, isRunning: phase == .running, totals: totals, inputLag: lags,
             changelogs: cursors.map(\.progress), endToEndLatency: endToEndLatency,
-            maxLateness: .milliseconds(active?.counters.maxLateness ?? 0))
+            maxLateness: .milliseconds(active?.maxLateness ?? 0))
     }
 }
 

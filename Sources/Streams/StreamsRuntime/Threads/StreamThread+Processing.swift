@@ -134,7 +134,7 @@ extension StreamThread {
                 throw error.threadError(failingTo: "commit")
             }
             if now - commit.startTime >= .seconds(5) {
-                log.warn(about: "commit", "A commit is retried: \(error)")
+                log.warn(about: "commit", "The offset commit failed and is being retried: \(error)")
             }
         }
         if let step = commit.step, now - commit.startTime >= LookupSchedule.warningDelay {

@@ -60,7 +60,9 @@ extension StreamThread {
         }
         guard let state = try states.open(id, stores: subtopology.stores) else {
             if lookups.isWaitingLong(for: id, now: now) {
-                log.warn(about: "lock", "Task \(id) waits for another thread to close its state.")
+                log.warn(
+                    about: "lock",
+                    "Task \(id) is waiting for another thread to release its state directory.")
             }
             return
         }
@@ -202,7 +204,7 @@ extension StreamThread {
         guard let global else { return }
         if let cursor = global.cursors.first(where: \.isInvalid) {
             throw StreamsError(
-                kind: .state, taskID: states.globalID, processor: nil, input: nil,
+                kind: .state, taskID: states.globalID,
                 cause: StateStoreError(.corrupt, Self.describeMismatch(of: cursor)))
         }
         guard !global.isLoaded else { return }
@@ -219,11 +221,11 @@ extension StreamThread {
     func closeGlobalTask() {
         guard let task = global.take()?.task else { return }
         assignChangelogs()
-        closedTotals.add(ProcessingTotals(task.counters))
+        closedTotals.add(task.totals)
         do {
             try task.close()
         } catch {
-            log.write(.warning, "\(error)")
+            log.write(.warning, "The global task did not close cleanly. \(error)")
         }
         states.release(states.globalID, now: now)
     }
@@ -234,7 +236,7 @@ extension StreamThread {
         metrics.isRunning = isRunning
         metrics.tasks = tasks.map(\.metrics)
         metrics.totals = metrics.tasks.reduce(into: closedTotals) { $0.add($1.totals) }
-        if let global { metrics.totals.add(ProcessingTotals(global.task.counters)) }
+        if let global { metrics.totals.add(global.task.totals) }
         metrics.bufferedInputBytes = inputs.bufferedBytes
         metrics.cacheBytes = cacheBudget.usedBytes
         metrics.uncommittedBytes = tasks.reduce(0) { $0 + $1.state.uncommittedBytes }

@@ -215,7 +215,8 @@ final class StreamThread {
         guard let fatal else {
             // The next producer aborts the open transaction when it initializes.
             if phase == .stopping { self.producer = producer } else { producer?.driver.close() }
-            log.write(.warning, "The tasks return to their last commit. \(error)")
+            log.write(
+                .warning, "The thread is restarting its tasks from their last commit. \(error)")
             return report(.needsHeartbeat)
         }
         closeGlobalTask()
@@ -252,7 +253,7 @@ final class StreamThread {
             do {
                 try close(task)
             } catch {
-                log.write(.warning, "\(error)")
+                log.write(.warning, "An abandoned task did not close cleanly. \(error)")
             }
         }
         (tasks, membership, reconciledVersion, commitResult) = ([], nil, nil, nil)

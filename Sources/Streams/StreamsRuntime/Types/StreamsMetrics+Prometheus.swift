@@ -41,7 +41,9 @@ extension StreamsMetrics {
             (name, help, threads.map { ([("thread", String($0.index))], value($0)) })
         }
         return [
-            family("processed_records_total", "Input records.") { $0.totals.processedRecords },
+            family("processed_records_total", "Processed input records.") {
+                $0.totals.processedRecords
+            },
             family("consumed_bytes_total", "Bytes in input keys and values.") {
                 $0.totals.consumedBytes
             },
@@ -56,7 +58,8 @@ extension StreamsMetrics {
             },
             family("dead_letters_total", "Dead-letter records.") { $0.totals.deadLetters },
             family("punctuations_total", "Punctuator calls.") { $0.totals.punctuations },
-            family("enforced_processing_total", "Records that did not wait for an input.") {
+            family("enforced_processing_total", "Records processed while another input was empty.")
+            {
                 $0.totals.enforcedProcessing
             },
             family("restored_records_total", "Applied changelog records.") {
@@ -94,20 +97,20 @@ extension StreamsMetrics {
             return (name, help, all)
         }
         return [
-            family("task_processed_records_total", "Input records.") {
+            family("task_processed_records_total", "Processed input records.") {
                 [([], $0.totals.processedRecords)]
             },
             family("task_dropped_records_total", "Late, invalid and skipped records.") {
                 [([], $0.totals.droppedRecords)]
             },
-            family("task_max_lateness_seconds", "The largest delay behind stream time.") {
+            family("task_max_lateness_seconds", "The most that a record was behind stream time.") {
                 [([], $0.maxLateness / .seconds(1))]
             },
             family("task_end_to_end_latency_seconds", "Wall-clock time minus stream time.") {
                 task in
                 task.endToEndLatency.map { [([], $0 / .seconds(1))] } ?? []
             },
-            family("task_input_lag", "Unprocessed offsets.") { task in
+            family("task_input_lag", "Input offsets that the task has not processed yet.") { task in
                 task.inputLag.sorted { $0.key < $1.key }.map { ([("topic", $0.key)], $0.value) }
             },
             family("task_changelog_lag", "Changelog offsets that are not applied yet.") { task in

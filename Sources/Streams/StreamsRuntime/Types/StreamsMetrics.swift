@@ -1,43 +1,5 @@
 public import StreamsCore
 
-/// The totals of a task, a thread or an instance.
-public struct ProcessingTotals: Hashable, Sendable {
-    public var processedRecords = 0
-    public var consumedBytes = 0
-    /// Output, changelog and dead-letter records, including those of aborted transactions.
-    public var producedRecords = 0
-    public var producedBytes = 0
-    /// Records that were late or invalid, or that an error handler skipped.
-    public var droppedRecords = 0
-    public var deadLetters = 0
-    public var punctuations = 0
-    /// Records that were processed although another input of their task was empty.
-    public var enforcedProcessing = 0
-    public var restoredRecords = 0
-
-    mutating func add(_ other: ProcessingTotals) {
-        processedRecords += other.processedRecords
-        consumedBytes += other.consumedBytes
-        producedRecords += other.producedRecords
-        producedBytes += other.producedBytes
-        droppedRecords += other.droppedRecords
-        deadLetters += other.deadLetters
-        punctuations += other.punctuations
-        enforcedProcessing += other.enforcedProcessing
-        restoredRecords += other.restoredRecords
-    }
-}
-
-extension ProcessingTotals {
-    init(_ counters: TaskCounters) {
-        self.init(
-            processedRecords: counters.processedRecords, consumedBytes: counters.consumedBytes,
-            producedRecords: counters.producedRecords, producedBytes: counters.producedBytes,
-            droppedRecords: counters.droppedRecords, deadLetters: counters.deadLetters,
-            punctuations: counters.punctuations, enforcedProcessing: counters.enforcedProcessing)
-    }
-}
-
 /// The metrics of one task since it was opened.
 public struct TaskMetrics: Hashable, Sendable {
     /// The ID of the task.

@@ -196,8 +196,7 @@ package final class ByteStore {
         if isSession { flushedTime = max(flushedTime, SegmentedKey.decode(key)?.time ?? -1) }
         guard loggedTopic != nil else { return }
         if case .keyValue = kind { return try log(key, value) }
-        guard let decoded = SegmentedKey.decode(key) else { throw keyspace.corruption }
-        try log(decoded.changelogKey(isSession: isSession), value)
+        try log(keyspace.segmentedKey(key).changelogKey(isSession: isSession), value)
     }
 
     private func log(_ key: [UInt8], _ value: StoredValue?) throws {

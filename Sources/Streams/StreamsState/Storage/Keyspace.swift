@@ -94,6 +94,12 @@ final class Keyspace {
         uncommittedBytes = 0
     }
 
+    /// Decodes the backend key of a window or a session.
+    func segmentedKey(_ bytes: [UInt8]) throws(StateStoreError) -> SegmentedKey {
+        guard let key = SegmentedKey.decode(bytes) else { throw corruption }
+        return key
+    }
+
     var corruption: StateStoreError {
         StateStoreError(
             .corrupt,

@@ -84,10 +84,7 @@ public final class SessionStore<Key, Value> {
         _ listener: @escaping (StoreUpdate<Windowed<Key>, Value>) throws -> Void
     ) -> Bool {
         func decode(_ bytes: [UInt8]) throws -> Windowed<Key> {
-            guard let key = SegmentedKey.decode(bytes) else {
-                throw access.store.keyspace.corruption
-            }
-            return try session(key)
+            try session(access.store.keyspace.segmentedKey(bytes))
         }
         return codec.setFlushListener(sendOldValues: sendOldValues, key: decode, listener)
     }

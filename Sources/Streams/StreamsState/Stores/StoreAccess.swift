@@ -31,7 +31,7 @@ package struct StoreAccess {
         guard mode == .readWrite else {
             throw StateStoreError(
                 .unsupported,
-                "Store \(store.name) is read-only here. Only the processors that own a store can write to it."
+                "Store \(store.name) is read-only for this caller. Only the processors that own a store can write to it."
             )
         }
         return store
@@ -58,7 +58,7 @@ package struct StoreAccess {
         let ranges = first <= last ? segmentRanges(keys: keys, times: first...last) : []
         let cursor = ByteCursor(self, ranges: ranges, firstTime: first, reversed: reversed)
         return StoreIterator(cursor) { [store] bytes, value in
-            guard let key = SegmentedKey.decode(bytes) else { throw store.keyspace.corruption }
+            let key = try store.keyspace.segmentedKey(bytes)
             return key.time >= first && key.time <= last ? try decode(key, value) : nil
         }
     }
@@ -74,7 +74,7 @@ package struct StoreAccess {
         var cursor = ByteCursor(self, ranges: [range], reversed: false)
         var entries: [(SegmentedKey, StoredValue)] = []
         while let entry = try cursor.next() {
-            guard let key = SegmentedKey.decode(entry.key) else { throw store.keyspace.corruption }
+            let key = try store.keyspace.segmentedKey(entry.key)
             if times.contains(key.time) { entries.append((key, entry.value)) }
         }
         // The sort is stable, and the cursor returns the entries of one segment in key order.

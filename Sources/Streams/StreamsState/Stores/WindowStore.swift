@@ -74,7 +74,7 @@ public final class WindowStore<Key, Value> {
         let keys = (try lower.map(codec.encode(key:)), try upper.map(codec.encode(key:)))
         return access.scan(keys: keys, times: (earliest, latest), reversed: reversed) {
             [self] found, value in
-            try codec.entry(windowed(codec.decode(key: found.key), start: found.time), value)
+            try codec.entry(windowed(found), value)
         }
     }
 
@@ -97,9 +97,7 @@ public final class WindowStore<Key, Value> {
     package func retainedWindows(starts: ClosedRange<Int64>) throws
         -> [StoreEntry<Windowed<Key>, Value>]
     {
-        try access.retainedEntries(times: starts).map { found, value in
-            try codec.entry(windowed(codec.decode(key: found.key), start: found.time), value)
-        }
+        try access.retainedEntries(times: starts).map { try codec.entry(windowed($0), $1) }
     }
 
     /// Keeps expired entries readable for one more retention period if the store has a cache, as Kafka's cache does.
@@ -112,12 +110,13 @@ public final class WindowStore<Key, Value> {
         _ listener: @escaping (StoreUpdate<Windowed<Key>, Value>) throws -> Void
     ) -> Bool {
         func decode(_ bytes: [UInt8]) throws -> Windowed<Key> {
-            guard let key = SegmentedKey.decode(bytes) else {
-                throw access.store.keyspace.corruption
-            }
-            return windowed(try codec.decode(key: key.key), start: key.time)
+            try windowed(access.store.keyspace.segmentedKey(bytes))
         }
         return codec.setFlushListener(sendOldValues: sendOldValues, key: decode, listener)
+    }
+
+    private func windowed(_ key: SegmentedKey) throws -> Windowed<Key> {
+        windowed(try codec.decode(key: key.key), start: key.time)
     }
 
     private func windowed(_ key: Key, start: Int64) -> Windowed<Key> {
