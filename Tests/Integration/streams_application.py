@@ -192,7 +192,7 @@ class ApplicationCase:
 
 
 class Scenarios(ApplicationCase):
-    def test_counts_continue_after_a_restart_and_a_clean_up(self):
+    def test_word_counts_continue_after_a_restart_and_after_local_state_is_deleted(self):
         self.create("in", "out")
         self.send("a b a")
         instance = self.start("count")
@@ -218,7 +218,7 @@ class Scenarios(ApplicationCase):
             instance.start()
         self.assert_exact_counts({"a": 200, "b": 200, "c": 200, "d": 200, "e": 2})
 
-    def test_tasks_move_between_threads_and_instances(self):
+    def test_tasks_are_reassigned_when_threads_and_instances_are_added_or_removed(self):
         self.create("in", "out")
         first = self.start("count", processing_guarantee="exactly_once_v2", application_server="first:1")
         first.wait_tasks(4)
@@ -247,14 +247,14 @@ class Scenarios(ApplicationCase):
         second.stop()
         first.wait_tasks(4)
 
-    def test_a_topology_can_consist_of_a_global_store(self):
+    def test_an_application_runs_when_its_topology_has_only_a_global_store(self):
         self.create("global")
         self.send("Ada", topic="global")
         instance = self.start("merge", test_global_only="true")
         instance.wait_line("state running")
         self.assertEqual(instance.metric("processed_records_total"), [1])
 
-    def test_one_record_can_exceed_the_limit_of_unacknowledged_records(self):
+    def test_one_input_record_can_produce_more_output_than_the_in_flight_record_limit(self):
         self.create("in", "out")
         self.send("a " * 140_000)
         self.start("count", processing_guarantee="exactly_once_v2", transaction_timeout_ms=60_000).wait_response(
@@ -264,7 +264,7 @@ class Scenarios(ApplicationCase):
     def test_missing_source_topics_stop_the_instance(self):
         self.assert_fails(self.start("count", missing_topic_timeout_ms=1000), f"{self.name}-in", "Create the topics")
 
-    def test_wrongly_partitioned_topics_stop_the_instance(self):
+    def test_copartitioned_topics_with_different_partition_counts_stop_the_instance(self):
         self.create("in", "global")
         self.create("other", partitions=3)
         self.assert_fails(self.start("merge"), f"{self.name}-other", "Repartition one of the inputs")

@@ -1,4 +1,4 @@
-"""Compares the final results of DSL operators on several partitions with those of the single-partition test driver."""
+"""Compares the final results of DSL operators on several partitions with the test driver's single-partition results."""
 
 import collections
 import random
@@ -54,7 +54,7 @@ class PartitionScenarios(ApplicationCase):
         latest = {record.key().decode(): record.value() for record in self.read(1)}
         return {key: value.decode() for key, value in latest.items() if value is not None}
 
-    def test_joins_windows_and_regrouping_match_the_test_driver(self):
+    def test_dsl_operators_give_the_same_results_on_several_partitions_as_in_the_test_driver(self):
         self.create("out", "customers")
         self.create("orders", "in", "other", "windows", partitions=3)
         self.create("reference", partitions=3)

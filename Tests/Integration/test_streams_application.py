@@ -62,7 +62,7 @@ class Applications(Scenarios, SingleNodeCase):
         instance.wait_response("get counts a", "ok 1001")
         self.assertRegex(instance.output, r"restored 1_0 counts [01]\n")
 
-    def test_client_tags_reach_the_assignor(self):
+    def test_an_instance_warns_when_it_lacks_a_client_tag_that_standby_assignment_requires(self):
         self.create("in", "out")
         configure_group(self, "streams.rack.aware.assignment.tags=[zone,cell]")
         self.start("count", client_tag_zone="a").wait_line("standby assignment requires: [cell]")
@@ -87,7 +87,7 @@ class Applications(Scenarios, SingleNodeCase):
         self.start("merge", num_stream_threads=2)
         self.assertEqual(self.values(6, partitions=1), [f"{time_ms} Ada" for time_ms in range(1, 7)])
 
-    def test_a_pattern_reads_the_matching_topics(self):
+    def test_a_source_with_a_topic_pattern_reads_all_matching_topics(self):
         self.create("in1", "out")
         self.create("in2", partitions=1)
         self.send("a", topic="in1")
@@ -95,7 +95,7 @@ class Applications(Scenarios, SingleNodeCase):
         self.start("count", test_pattern=f"{self.name}-in.*")
         self.assert_exact_counts({"a": 2})
 
-    def test_a_paused_instance_reports_lag_and_buffers_a_bounded_amount(self):
+    def test_a_paused_instance_reports_its_lag_and_limits_its_input_buffer(self):
         self.create("in", "out", partitions=1)
         instance = self.start("numbers", input_buffer_max_bytes=10_000, max_partition_fetch_bytes=10_000)
         instance.wait_tasks(1)
@@ -174,10 +174,10 @@ class BadInput(ApplicationCase, SingleNodeCase):
     def test_a_throwing_processor_stops_the_instance(self):
         self.assert_record_fails("13", "processor check", "Unlucky.")
 
-    def test_an_oversized_result_stops_the_instance(self):
+    def test_an_output_record_that_is_too_large_to_produce_stops_the_instance(self):
         self.assert_record_fails("14", "processor copies", f"{self.name}-out")
 
-    def test_handlers_skip_records_and_write_dead_letters(self):
+    def test_error_handlers_skip_failed_records_and_write_them_to_the_dead_letter_topic(self):
         self.create("in", "out", "dead")
         self.send("1", "x", "13", "14", "2", partition=0)
         instance = self.start(
@@ -196,13 +196,13 @@ class BadInput(ApplicationCase, SingleNodeCase):
             f"dropped a record in processor check at topic {self.name}-in, partition 0, offset 2", instance.output
         )
 
-    def test_a_replaced_thread_retries_the_record(self):
+    def test_a_thread_that_is_replaced_after_an_error_retries_the_failed_record(self):
         self.create("in", "out")
         self.send("13")
         instance = self.start("numbers", test_uncaught="replace")
         wait_for(lambda: instance.output.count("Thread 1 restarts") >= 2, lambda: instance.output)
 
-    def test_one_instance_can_stop_the_application(self):
+    def test_an_uncaught_error_handler_can_stop_all_instances_of_the_application(self):
         self.create("in", "out")
         instances = [self.start("numbers", test_uncaught="application") for _ in range(2)]
         for instance in instances:
@@ -224,7 +224,7 @@ class BadInput(ApplicationCase, SingleNodeCase):
             self.start("numbers", auto_offset_reset="none"), f"{self.name}-in, partition 0 has no committed"
         )
 
-    def test_a_locked_or_corrupt_state_directory_stops_the_start(self):
+    def test_an_instance_does_not_start_with_a_locked_or_corrupt_state_directory(self):
         self.create("in", "out")
         first = self.start("count")
         first.wait_tasks(4)
@@ -269,14 +269,14 @@ class BadInput(ApplicationCase, SingleNodeCase):
         instance.wait_line("The local state is deleted and restored.")
         instance.wait_response("get counts a", "ok 0")
 
-    def test_a_full_disk_stops_the_start(self):
+    def test_an_instance_does_not_start_when_its_disk_is_full(self):
         os.makedirs(directory := os.path.join(self.directory, "full", self.name))
         os.symlink("/dev/full", os.path.join(directory, "martlet-process-id.tmp"))
         self.assert_fails(
             self.start("count", state_dir=os.path.dirname(directory)), "No space left on device", directory
         )
 
-    def test_a_topology_that_orphans_state_needs_an_override(self):
+    def test_a_topology_that_no_longer_uses_a_store_starts_only_with_allow_orphaned_state(self):
         self.create("in", "out")
         instance = self.start("count")
         instance.wait_tasks(4)

@@ -22,7 +22,7 @@ def read(*patterns):
 
 
 class Guides(unittest.TestCase):
-    def test_every_swift_block_is_an_excerpt_of_an_example(self):
+    def test_every_swift_code_block_in_the_guides_is_quoted_from_an_example_program(self):
         sources = [
             " ".join(text.split())
             for _, text in read("docs/examples/streams/*/*.swift", "docs/examples/swift/Sources/*/*.swift")
@@ -67,7 +67,7 @@ class Tutorial(Page):
         self.perform(second_line)
         self.stop(application)
 
-    def test_one_order_is_confirmed_and_another_times_out_on_a_quiet_input(self):
+    def test_the_tutorial_service_confirms_a_complete_order_and_times_out_an_incomplete_order(self):
         create, place_orders = self.steps("Confirm orders")
         self.perform(create)
         application = self.start("OrderConfirmations")

@@ -35,7 +35,7 @@ class RecoveryCase(ApplicationCase, SingleNodeCase):
 
 
 class StaleState(RecoveryCase):
-    def test_a_store_is_rebuilt_if_its_recreated_changelog_is_longer(self):
+    def test_a_store_is_rebuilt_when_its_changelog_was_recreated_and_has_passed_the_old_offset(self):
         self.create("in", "out", partitions=1)
         self.send("a a")
         first = self.start("count")
@@ -76,7 +76,7 @@ class StaleState(RecoveryCase):
         self.assertIn("beyond the group's committed offset", instance.output)
         self.assertIn("restored 0_0 rows 1", instance.lines)
 
-    def test_the_largest_timestamp_in_a_sliding_window_changelog_is_harmless(self):
+    def test_the_maximum_timestamp_in_a_sliding_window_changelog_does_not_crash_the_instance(self):
         self.create("in", "out", partitions=1)
         run(
             "topics",
@@ -108,7 +108,7 @@ class OrphanedTopics(RecoveryCase):
         first.stop()
         fresh = self.start("count", test_store="totals")
         self.assert_fails(fresh, f"- {self.name}-counts-changelog\n+ {self.name}-totals-changelog")
-        # The rejected topology has left no trace.
+        # The rejected topology has changed neither the saved summary nor the group.
         fresh.start(test_store="counts")
         fresh.wait_line("state running")
         fresh.stop()
@@ -117,7 +117,7 @@ class OrphanedTopics(RecoveryCase):
         fresh.stop()
         self.start("count", test_store="totals").wait_line("state running")
 
-    def test_a_takeover_ignores_the_topics_of_an_application_with_a_longer_id(self):
+    def test_the_orphaned_topic_check_ignores_topics_of_another_application_with_a_longer_id(self):
         self.create("in", "out", "old-changelog", "v2-counts-changelog")
         for group in self.name, f"{self.name}-v2":
             self.commit_offset(group, 0)
@@ -127,7 +127,7 @@ class OrphanedTopics(RecoveryCase):
         instance.start()
         instance.wait_line("state running")
 
-    def test_a_new_application_ignores_topics_with_its_prefix(self):
+    def test_a_new_application_starts_although_other_topics_have_its_id_as_a_prefix(self):
         self.create("in", "out", "v2-counts-changelog")
         self.start("count").wait_line("state running")
 
@@ -202,7 +202,7 @@ class Queries(RecoveryCase):
         self.assertIn("event standbyStarted counts 0 -1", standby.lines)
         self.assertIn("event standbySuspended counts 2 0", standby.lines)
 
-    def test_cancellation_ends_the_wait_for_a_query(self):
+    def test_a_cancelled_query_returns_while_the_processing_thread_is_still_busy(self):
         self.create("in", "out", partitions=1)
         instance = self.start("count")
         instance.wait_tasks(2)

@@ -60,5 +60,5 @@ class PersistentState(ApplicationCase, SingleNodeCase):
         self.assert_exact_counts({"a": 3, word: 1})
         wait_for(lambda: instance.metric("restored_records_total") == [2])
 
-    def test_a_memory_budget_below_the_minimum_is_rejected(self):
+    def test_a_rocksdb_memory_limit_below_the_minimum_is_rejected(self):
         self.assert_fails(self.start("count", statestore_memory_max_bytes=1000), "statestore.memory.max.bytes")

@@ -1,6 +1,6 @@
 """Generates random Streams topologies and inputs for the differential tests.
 
-A case is a JSON object. `operators` lists DSL calls in order, and `in` refers to the results of earlier ones by their
+A case is a JSON object. `operators` lists DSL calls in order, and `in` refers to the results of earlier calls by their
 position. `steps` lists input records and advances of the wall clock. All keys and values are strings.
 Programs/StreamsInterpreter.java and Tests/Streams/StreamsDSLTests interpret this format.
 """
@@ -46,7 +46,7 @@ OPERATORS = {
     "windowedJoin": ([WINDOWED], WINDOWED, 1),
     "windowedToStream": ([WINDOWED], STREAM, 1),
 }
-# A retention period that no input outlasts. With less, Kafka loses final results (docs/differences-from-kafka.md).
+# A retention period that no input outlasts. A shorter period makes Kafka lose final results.
 LONG_RETENTION = 10_000
 
 

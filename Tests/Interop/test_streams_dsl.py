@@ -57,7 +57,7 @@ def record(lines):
 
 
 class StreamsDSL(unittest.TestCase):
-    def test_random_topologies_have_the_same_results(self):
+    def test_random_topologies_give_the_same_results_as_in_kafka_streams(self):
         seeds = range(*map(int, os.environ.get("MARTLET_STREAMS_SEEDS", "0:600").split(":")))
         with tempfile.TemporaryDirectory() as directory:
             results = os.path.join(directory, "results.jsonl")

@@ -14,7 +14,7 @@ SESSION_TIMEOUT_MS = 6000
 
 
 class Takeover(ApplicationCase):
-    """A mixin for a test case with a `broker` implementation. The tests' names give Java's group protocol."""
+    """A mixin for a test case with a `broker` implementation. Test names give Java's group protocol."""
 
     @classmethod
     def setUpClass(cls):

@@ -19,7 +19,7 @@ extension StreamsInstance {
         let runtime = try environment.processingLoop(index)
         let member = try GroupMember(thread: index, context: context, cluster: cluster)
         let handle = ThreadHandle(
-            cell: LoopBound(ThreadCell(), on: runtime.loop), member: member, now: loop.now)
+            cell: LoopBound(ThreadHolder(), on: runtime.loop), member: member, now: loop.now)
         threads[index] = handle
         let instance = LoopBound(self, on: loop)
         handle.cell.post { [isPaused] cell in
@@ -29,9 +29,9 @@ extension StreamsInstance {
             cell.thread?.isPaused = isPaused
         }
         member.onEffect = { [weak self] in self?.perform($0, for: index) }
-        if mayJoin { member.start() }
+        if mayJoinGroup { member.start() }
         publish(ThreadMetrics(index: index), ofThread: index)
-        shareMemory()
+        divideMemoryLimits()
         return index
     }
 
@@ -58,7 +58,7 @@ extension StreamsInstance {
         threads[index]?.post { $0.stop() }
     }
 
-    private func shareMemory() {
+    private func divideMemoryLimits() {
         for index in threads.keys.sorted() {
             threads[index]?.post { [count = threads.count] in $0.threadCount = count }
         }
@@ -106,7 +106,7 @@ extension StreamsInstance {
         case .left:
             threads[index] = nil
             if isActive { publish(nil, ofThread: index) }
-            shareMemory()
+            divideMemoryLimits()
             handle.onRemoved.take()?(.success(index))
             finishIfStopped()
         }
@@ -123,7 +123,7 @@ extension StreamsInstance {
     }
 
     /// Removes blocked threads from the group, once per second.
-    func watchThreads() {
+    func checkForBlockedThreads() {
         guard isActive else { return }
         for (index, handle) in threads.sorted(by: { $0.key < $1.key })
         where loop.now - handle.lastReport > settings.runtime.maxPollInterval {
@@ -133,6 +133,8 @@ extension StreamsInstance {
                     + "threads. Check its processors for blocking calls.")
             handle.member.handle { machine, _ in machine.threadBlocked() }
         }
-        loop.scheduleTimer(at: loop.now + .seconds(1)) { [weak self] in self?.watchThreads() }
+        loop.scheduleTimer(at: loop.now + .seconds(1)) { [weak self] in
+            self?.checkForBlockedThreads()
+        }
     }
 }

@@ -22,16 +22,16 @@ public struct CloseOptions: Hashable, Sendable {
 /// thread with its group member. It exchanges only posted messages with the threads.
 package final class StreamsInstance {
     /// The holder of a `StreamThread`, which only that thread's event loop may access.
-    final class ThreadCell { var thread: StreamThread? }
+    final class ThreadHolder { var thread: StreamThread? }
 
     final class ThreadHandle {
-        let cell: LoopBound<ThreadCell>
+        let cell: LoopBound<ThreadHolder>
         let member: GroupMember
         var lastReport: Instant
         var isStopping = false
         var onRemoved: ((Result<Int, any Error>) -> Void)?
 
-        init(cell: LoopBound<ThreadCell>, member: GroupMember, now: Instant) {
+        init(cell: LoopBound<ThreadHolder>, member: GroupMember, now: Instant) {
             self.cell = cell
             self.member = member
             lastReport = now
@@ -57,7 +57,7 @@ package final class StreamsInstance {
     private(set) var closeOptions = CloseOptions()
     private(set) var stopsApplication = false
     /// True once the topology has been compared with the cluster's internal topics.
-    private(set) var mayJoin = false
+    private(set) var mayJoinGroup = false
     private var directory: StateDirectory?
     private var failure: (any Error)?
     private var closeTimer: TimerID?
@@ -116,7 +116,7 @@ package final class StreamsInstance {
         } catch {
             return fail(error)
         }
-        mayJoin = true
+        mayJoinGroup = true
         for index in threads.keys.sorted() { threads[index]?.member.start() }
     }
 
@@ -129,7 +129,7 @@ package final class StreamsInstance {
             directory: directory, processID: processID)
         do {
             for _ in 0..<settings.runtime.threadCount { try addThread() }
-            watchThreads()
+            checkForBlockedThreads()
         } catch {
             fail(error)
         }

@@ -46,7 +46,9 @@ import Testing
         #expect(try counts.readTable() == ["a": 3, "b": 1])
     }
 
-    @Test func `operators that keep the key pass tombstones on and the others drop them`() throws {
+    @Test func `key-preserving operators forward tombstones, and key-changing operators drop them`()
+        throws
+    {
         let input = input
         input.filter { _, _ in false }.mapValues { $0 + "!" }.to("kept")
         input.map { key, value in (value, key) }.to("mapped")
@@ -74,7 +76,7 @@ import Testing
         #expect(try output.readTable() == ["ab": #"{"total":3}"#])
     }
 
-    @Test func `build reports mistakes instead of trapping`() {
+    @Test func `building an invalid topology throws an error instead of crashing`() {
         let second = Duration.seconds(1)
         let mistakes: [(String, (StreamsBuilder, KStream<String, String>) -> Void)] = [
             ("no serde for Opaque", { $1.mapValues { _ in Opaque() }.to("out") }),
@@ -137,7 +139,7 @@ import Testing
         #expect(try driver.output("out", key: .string, value: .int64).readValues() == [1, 1, 2, 2])
     }
 
-    @Test func `the default store type applies to stores that do not choose one`() throws {
+    @Test func `the default store type applies to every store without an explicit type`() throws {
         let builder = StreamsBuilder(StreamsBuilderOptions(storeType: .inMemory))
         let group = builder.stream("in", key: .string, value: .string).groupByKey()
         _ = group.count(as: "default")
@@ -146,7 +148,10 @@ import Testing
         #expect(stores.map(\.configuration.isPersistent) == [false, true])
     }
 
-    @Test func `a global store is written by its processor`() throws {
+    @Test
+    func `the processor of a global store writes the records of the global topic to the store`()
+        throws
+    {
         let lengths = Stores.keyValue("lengths", key: .string, value: .int)
         input.to("out")
         builder.addGlobalStore(lengths, topic: "global") { context in

@@ -69,7 +69,8 @@ import Testing
         #expect(timestamps(in: driver).map(\.first) == topics.map { _ in 5000 })
     }
 
-    @Test func `records that were held back are emitted after a restore from the changelogs`()
+    @Test
+    func `buffered window results are emitted after the stores are restored from their changelogs`()
         throws
     {
         final class Collector: RecordCollector {

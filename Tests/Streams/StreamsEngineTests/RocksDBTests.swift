@@ -132,7 +132,10 @@ final class RocksDBTests {
         #expect(try NumberedBatches(in: directory.path).verifiedCount() >= 300)
     }
 
-    @Test func `a corrupt write-ahead log leaves a prefix of the batches`() async throws {
+    @Test
+    func `recovery from a corrupt write-ahead log keeps only the batches before the corruption`()
+        async throws
+    {
         await #expect(processExitsWith: .signal(SIGKILL)) { [path = directory.path as String] in
             let batches = try NumberedBatches(in: path)
             for batch in 0..<20 { try batches.write(batch) }
@@ -143,7 +146,7 @@ final class RocksDBTests {
     }
 
     @Test(arguments: [".sst", "MANIFEST", "CURRENT"], [false, true])
-    func `a corrupt or missing file is reported as corrupt, and deletion gives an empty backend`(
+    func `a corrupt or missing file is reported as corrupt, and the deleted database reopens empty`(
         name: String, isMissing: Bool
     ) throws {
         let batches = try NumberedBatches(in: directory.path)

@@ -27,7 +27,7 @@ final class StoreFixture<Store>: ChangelogWriter {
         try state.commit()
     }
 
-    /// Returns a new store that was restored from this one's changelog.
+    /// Returns a new store that was restored from this store's changelog.
     func restored(_ definition: StoreDefinition<Store>) throws -> Store {
         let copy = try StoreFixture(definition)
         for record in changelog { try copy.state.stores[0].restore(record) }

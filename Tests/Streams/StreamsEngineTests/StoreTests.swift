@@ -146,7 +146,7 @@ struct StoreTests {
         #expect(stored.count < 100)
     }
 
-    @Test func `reads find the windows on both sides of the latest committed start`() throws {
+    @Test func `a window store reads both its committed and its uncommitted windows`() throws {
         let fixture = try StoreFixture(
             Stores.window(
                 "s", key: .int, value: .int, windowSize: .seconds(1), retention: .seconds(9)))
@@ -189,7 +189,7 @@ struct StoreTests {
 
     @Test
     func
-        `a cache flush emits last values in update order and omits entries that it created and deleted`()
+        `a cache flush emits the last value of each key in update order, except for keys created and deleted`()
         throws
     {
         let fixture = try StoreFixture(

@@ -40,7 +40,10 @@ struct TaskTests {
         return topology
     }
 
-    @Test func `the test driver loops repartition topics back and exposes changelogs`() throws {
+    @Test
+    func `the test driver processes repartition topics and lets a test read changelog topics`()
+        throws
+    {
         let driver = try TopologyTestDriver(counting(store: "counts"))
         for key in ["a", "b", "a"] {
             try driver.input("in", key: .string, value: .string).pipe(key: key, value: "")
@@ -137,7 +140,9 @@ struct TaskTests {
     }
 
     @Test(arguments: [false, true])
-    func `a processing error writes a dead letter and names its record`(resumes: Bool) throws {
+    func `a processing error produces a dead letter, and the error identifies the input record`(
+        resumes: Bool
+    ) throws {
         var options = ProcessingOptions(applicationID: "app")
         options.processingErrorHandler = resumes ? .resume : .fail
         options.deadLetterTopic = "dead"

@@ -5,7 +5,7 @@ import StreamsRuntime
 import Testing
 import WireMessages
 
-/// A member whose test plays the coordinator and the thread.
+/// A group member for tests, which supply the responses of the coordinator and the events of the thread.
 private struct Member {
     var machine: MembershipStateMachine
     var now = Instant.zero
@@ -71,7 +71,11 @@ struct MembershipTests {
         #expect(try member.heartbeat().memberEpoch == 0)
     }
 
-    @Test func `a member describes its assignment after a heartbeat response was lost`() throws {
+    @Test
+    func
+        `a member fetches its assignment with a describe request after a heartbeat response was lost`()
+        throws
+    {
         var member = try Member()
         _ = try member.heartbeat()
         _ = member.machine.failed(.disconnected(peer: "broker", cause: "reset"), now: member.now)

@@ -40,8 +40,8 @@ public struct Topology: Sendable {
         offsetReset: SourceOffsetReset? = nil,
         timestampExtractor: TimestampExtractor<Key, Value>? = nil
     ) throws(TopologyError) -> TopologyNode<Key, Value> {
-        try checkUnused(name)
-        try checkUnsubscribed(topics, by: name)
+        try checkNameIsUnused(name)
+        try checkTopicsAreUnread(topics, by: name)
         let role = NodeDefinition.Role.source(topics, offsetReset) { task in
             let context = ProcessorContext<Key, Value>(processorName: name, task: task)
             return (
@@ -71,7 +71,7 @@ public struct Topology: Sendable {
         stores: [any AnyStoreDefinition] = [],
         _ make: @escaping @Sendable (ProcessorContext<Key, Value>) throws -> P
     ) throws(TopologyError) -> TopologyNode<Key, Value> {
-        try checkUnused(name)
+        try checkNameIsUnused(name)
         try check(parents, of: name)
         for store in stores { try addStore(store) }
         let role = NodeDefinition.Role.processor { task, wrapper in
@@ -140,7 +140,7 @@ public struct Topology: Sendable {
         _ name: String, topic: String?, parents: [TopologyNode<Key, Value>],
         make: @escaping @Sendable (TaskContext, String?) -> SinkProcessor<Key, Value>
     ) throws(TopologyError) {
-        try checkUnused(name)
+        try checkNameIsUnused(name)
         try check(parents, of: name)
         let role = NodeDefinition.Role.sink(topic: topic) {
             ProcessorNode(ClosureProcessor(make($0, $1).process), name: name, task: $0)
@@ -271,7 +271,7 @@ public struct Topology: Sendable {
 
     // MARK: Validation
 
-    private func checkUnused(_ name: String) throws(TopologyError) {
+    private func checkNameIsUnused(_ name: String) throws(TopologyError) {
         guard !name.isEmpty, !nodes.contains(where: { $0.name == name }) else {
             throw TopologyError(
                 "The node name \"\(name)\" is empty or already used. Choose a unique name.")
@@ -304,7 +304,8 @@ public struct Topology: Sendable {
         }
     }
 
-    private func checkUnsubscribed(_ topics: SourceTopics, by source: String) throws(TopologyError)
+    private func checkTopicsAreUnread(_ topics: SourceTopics, by source: String)
+        throws(TopologyError)
     {
         guard topics != .names([]) else {
             throw TopologyError("Source \(source) needs at least one topic.")

@@ -140,7 +140,7 @@ extension Topology {
             }
             return names
         }
-        func grow(_ name: String, by amount: Int) {
+        func addPaths(from name: String, count amount: Int) {
             // Parents precede their children, so one backward pass reaches every ancestor along every path.
             var growth = [name: amount]
             for definition in definitions.reversed() {
@@ -157,7 +157,7 @@ extension Topology {
                 let successors = inserting(name, into: nodes[parent]?.successors ?? [])
                 nodes[name]?.predecessors = predecessors
                 nodes[parent]?.successors = successors
-                grow(parent, by: sizes[name] ?? 1)
+                addPaths(from: parent, count: sizes[name] ?? 1)
             }
         }
         return definitions.map(\.name).sorted(by: precedes).compactMap { nodes[$0] }

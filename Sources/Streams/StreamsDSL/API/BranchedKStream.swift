@@ -13,16 +13,16 @@ extension KStream {
 
 /// The branches of a stream. Without a default branch, the records that no branch accepts are dropped.
 public struct BranchedKStream<Key, Value> {
-    private final class Routes {
+    private final class BranchRoutes {
         var branches: [(child: String, accepts: @Sendable (Key?, Value?) throws -> Bool)] = []
         var hasDefault = false
     }
 
     private let splitter: KStream<Key, Value>
-    private let routes: Routes
+    private let routes: BranchRoutes
 
     fileprivate init(_ source: KStream<Key, Value>, name: String) {
-        let routes = Routes()
+        let routes = BranchRoutes()
         let node = source.graph.add(name, after: [source.node]) { topology, node in
             try topology.addOperator(name, parents: node.parentNames) {
                 [branches = routes.branches] (context: ProcessorContext<Key, Value>) in

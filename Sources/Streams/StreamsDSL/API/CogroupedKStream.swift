@@ -32,7 +32,7 @@ public struct CogroupedKStream<Key, Aggregate> {
         _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
     ) -> Self {
         var copy = self
-        copy.members.append(Member(group: group, aggregator: .folding(from: initial, add)))
+        copy.members.append(CogroupedInput(group: group, aggregator: .folding(from: initial, add)))
         return copy
     }
 
@@ -73,7 +73,7 @@ public struct CogroupedKStream<Key, Aggregate> {
         named: String?, merge: (@Sendable (Key, Aggregate, Aggregate) throws -> Aggregate)?
     ) -> KTable<ResultKey, Aggregate> {
         let prefix = "COGROUPKSTREAM-AGGREGATE-"
-        let store = graph.store(materialized, inheriting: Serdes(keySerde), prefix: prefix)
+        let store = graph.store(materialized, inheriting: SerdePair(keySerde), prefix: prefix)
         let output = TableOutput()
         let inputs = members.map { $0.prepare(kind, store: store, output: output, merge: merge) }
         let sources = inputs.flatMap(\.sources)
@@ -105,7 +105,7 @@ private protocol CogroupMember<Key, Aggregate> {
     ) -> (sources: [String], add: (String) -> GraphNode)
 }
 
-private struct Member<Key, Value, Aggregate>: CogroupMember {
+private struct CogroupedInput<Key, Value, Aggregate>: CogroupMember {
     let group: KGroupedStream<Key, Value>
     let aggregator: Aggregator<Key, Value, Aggregate>
     let repartition = SharedRepartition()

@@ -44,7 +44,7 @@ public struct KGroupedStream<Key, Value> {
     public func count(as materialized: Materialized<Key, Int64>? = nil, named: String? = nil)
         -> KTable<Key, Int64>
     {
-        skipNumberOfUnnamedCount(materialized)
+        skipNameOfUnnamedCount(materialized)
         return aggregate(keyed, keyed.handler, .counting, as: materialized, named: named)
     }
 
@@ -87,7 +87,7 @@ public struct KGroupedStream<Key, Value> {
     }
 
     /// Advances the name counter if the store has no name, because Kafka's `count(Materialized)` does so.
-    fileprivate func skipNumberOfUnnamedCount(_ materialized: Materialized<Key, Int64>?) {
+    fileprivate func skipNameOfUnnamedCount(_ materialized: Materialized<Key, Int64>?) {
         if let materialized, materialized.name == nil { input.graph.storeName("") }
     }
 
@@ -112,7 +112,8 @@ public struct KGroupedStream<Key, Value> {
         prefix: String = "KSTREAM-AGGREGATE-"
     ) -> KTable<ResultKey, Aggregate> {
         let graph = input.graph
-        let store = graph.store(materialized, inheriting: Serdes(input.serdes.key), prefix: prefix)
+        let store = graph.store(
+            materialized, inheriting: SerdePair(input.serdes.key), prefix: prefix)
         let processor = graph.name(prefix, given: named)
         let input = partitioned(storeName: store.name, through: repartition, isShared: name != nil)
         let output = TableOutput()
@@ -146,7 +147,7 @@ public struct TimeWindowedKStream<Key, Value> {
     public func count(as materialized: Materialized<Key, Int64>? = nil, named: String? = nil)
         -> KTable<Windowed<Key>, Int64>
     {
-        if kind.windows.kind != .sliding { group.skipNumberOfUnnamedCount(materialized) }
+        if kind.windows.kind != .sliding { group.skipNameOfUnnamedCount(materialized) }
         return group.aggregate(kind, kind.handler, .counting, as: materialized, named: named)
     }
 
@@ -183,7 +184,7 @@ public struct SessionWindowedKStream<Key, Value> {
     public func count(as materialized: Materialized<Key, Int64>? = nil, named: String? = nil)
         -> KTable<Windowed<Key>, Int64>
     {
-        group.skipNumberOfUnnamedCount(materialized)
+        group.skipNameOfUnnamedCount(materialized)
         return group.aggregate(kind, kind.handler, .counting, as: materialized, named: named)
     }
 
@@ -239,7 +240,7 @@ extension KTable {
     ) {
         self.init(
             graph: graph, node: node,
-            serdes: Serdes(store.serdes.key.map(kind.resultSerde), store.serdes.value),
+            serdes: SerdePair(store.serdes.key.map(kind.resultSerde), store.serdes.value),
             sources: sources, storeName: store.settings.name, output: output,
             view: { kind.view(store) }, provideOldValues: { _ in true })
     }

@@ -13,8 +13,8 @@ extension KTable {
         _ select: @escaping @Sendable (Key, Value) throws -> (NewKey?, NewValue?)
     ) -> KGroupedTable<NewKey, NewValue> {
         let name = graph.name("KTABLE-SELECT-", given: named)
-        let serdes = Serdes(key, value)
-        let topics = GroupTopics()
+        let serdes = SerdePair(key, value)
+        let topics = GroupRepartitionTopics()
         enableOldValues()
         let next = graph.add(name, after: [node]) { [input = node] topology, node in
             let key = try serdes.key.required(by: "The grouping \(name)")
@@ -58,7 +58,7 @@ extension KTable {
 }
 
 /// The repartition topics of a grouped table.
-private final class GroupTopics {
+private final class GroupRepartitionTopics {
     var firstName: String?
     /// The topic that the aggregations of a named group share.
     weak var shared: GraphNode?
@@ -69,9 +69,9 @@ private final class GroupTopics {
 public struct KGroupedTable<Key, Value> {
     fileprivate let graph: LogicalGraph
     fileprivate let node: GraphNode
-    fileprivate let serdes: Serdes<Key, Value>
+    fileprivate let serdes: SerdePair<Key, Value>
     fileprivate let name: String?
-    fileprivate let topics: GroupTopics
+    fileprivate let topics: GroupRepartitionTopics
 
     /// Counts the rows of each group.
     public func count(as materialized: Materialized<Key, Int64>? = nil, named: String? = nil)
@@ -103,7 +103,8 @@ public struct KGroupedTable<Key, Value> {
         subtract: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
     ) -> KTable<Key, Aggregate> {
         build(
-            graph.store(materialized, inheriting: Serdes(serdes.key), prefix: "KTABLE-AGGREGATE-"),
+            graph.store(
+                materialized, inheriting: SerdePair(serdes.key), prefix: "KTABLE-AGGREGATE-"),
             prefix: "KTABLE-AGGREGATE-", named: named, add: { try add($0, $1, $2 ?? initial()) },
             subtract: subtract)
     }

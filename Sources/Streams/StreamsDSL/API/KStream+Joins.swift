@@ -97,7 +97,7 @@ extension KStream {
 
     // MARK: Construction
 
-    private func partitionedForJoin(named: String?, serdes: Serdes<Key, Value>) -> KStream {
+    private func partitionedForJoin(named: String?, serdes: SerdePair<Key, Value>) -> KStream {
         guard isRekeyed else { return continued(by: node, serdes: serdes) }
         let topic = Repartition(baseName: named ?? node.name, serdes: serdes)
         let isShared = topic.baseName == node.name
@@ -138,7 +138,8 @@ extension KStream {
             }
         }
         return KStream<Key, Result>(
-            graph: graph, node: next, serdes: Serdes(serdes.key), sources: sources + table.sources,
+            graph: graph, node: next, serdes: SerdePair(serdes.key),
+            sources: sources + table.sources,
             isRekeyed: false)
     }
 
@@ -156,7 +157,7 @@ extension KStream {
             topology, node in
             try topology.addOperator(name, parents: node.parentNames, join.handler)
         }
-        return continued(by: next, serdes: Serdes(serdes.key))
+        return continued(by: next, serdes: SerdePair(serdes.key))
     }
 
     private func joinStream<Other, Result>(
@@ -195,7 +196,7 @@ extension KStream {
         }
         next.role = .streamJoin(rightWindow: rightWindow)
         return KStream<Key, Result>(
-            graph: graph, node: next, serdes: Serdes(key), sources: left.sources + right.sources,
+            graph: graph, node: next, serdes: SerdePair(key), sources: left.sources + right.sources,
             isRekeyed: false)
     }
 }

@@ -39,7 +39,7 @@ extension KStream {
     {
         continued(
             by: addStep(prefix, named: named, traits: .changesValue, body),
-            serdes: Serdes(serdes.key))
+            serdes: SerdePair(serdes.key))
     }
 
     /// Adds an operator that changes keys and values.
@@ -47,7 +47,7 @@ extension KStream {
     func rekeyingStep<NewKey, NewValue>(
         _ prefix: String, named: String?, _ body: @escaping Step<NewKey, NewValue>
     ) -> KStream<NewKey, NewValue> {
-        rekeyed(by: addStep(prefix, named: named, traits: .changesKey, body), serdes: Serdes())
+        rekeyed(by: addStep(prefix, named: named, traits: .changesKey, body), serdes: SerdePair())
     }
 
     /// Adds an operator that changes keys.
@@ -56,7 +56,7 @@ extension KStream {
         -> KStream<NewKey, Value>
     {
         let next = addStep("KSTREAM-KEY-SELECT-", named: named, traits: .changesKey, body)
-        return rekeyed(by: next, serdes: Serdes(nil, serdes.value))
+        return rekeyed(by: next, serdes: SerdePair(nil, serdes.value))
     }
 
     func addStep<NewKey, NewValue>(
@@ -72,14 +72,14 @@ extension KStream {
         }
     }
 
-    func continued<NewValue>(by next: GraphNode, serdes: Serdes<Key, NewValue>) -> KStream<
+    func continued<NewValue>(by next: GraphNode, serdes: SerdePair<Key, NewValue>) -> KStream<
         Key, NewValue
     > {
         KStream<Key, NewValue>(
             graph: graph, node: next, serdes: serdes, sources: sources, isRekeyed: isRekeyed)
     }
 
-    func rekeyed<NewKey, NewValue>(by next: GraphNode, serdes: Serdes<NewKey, NewValue>)
+    func rekeyed<NewKey, NewValue>(by next: GraphNode, serdes: SerdePair<NewKey, NewValue>)
         -> KStream<NewKey, NewValue>
     {
         next.outputType = ObjectIdentifier(StreamRecord<NewKey, NewValue>.self)
@@ -87,7 +87,7 @@ extension KStream {
             graph: graph, node: next, serdes: serdes, sources: sources, isRekeyed: true)
     }
 
-    func repartitioned(through topic: GraphNode, serdes: Serdes<Key, Value>) -> KStream {
+    func repartitioned(through topic: GraphNode, serdes: SerdePair<Key, Value>) -> KStream {
         graph.attach(topic, to: node)
         return KStream(
             graph: graph, node: topic, serdes: serdes, sources: [topic.name], isRekeyed: false)

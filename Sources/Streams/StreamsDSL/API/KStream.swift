@@ -17,7 +17,7 @@ public import StreamsState
 public struct KStream<Key, Value> {
     let graph: LogicalGraph
     let node: GraphNode
-    let serdes: Serdes<Key, Value>
+    let serdes: SerdePair<Key, Value>
     /// The sources of the stream's sub-topology.
     let sources: [String]
     /// True if the key may have changed, so that a stateful operator must repartition first.
@@ -169,7 +169,7 @@ public struct KStream<Key, Value> {
             try topology.addProcessor(name, parents: parents, stores: stores, make)
             try topology.connect(processor: name, toStores: storeNames)
         }
-        return rekeyed(by: next, serdes: Serdes())
+        return rekeyed(by: next, serdes: SerdePair())
     }
 
     /// Applies a processor that cannot change keys, so that no repartitioning follows (KIP-820).
@@ -184,7 +184,7 @@ public struct KStream<Key, Value> {
             try topology.addFixedKeyProcessor(name, parents: parents, stores: stores, make)
             try topology.connect(processor: name, toStores: storeNames)
         }
-        return continued(by: next, serdes: Serdes(serdes.key))
+        return continued(by: next, serdes: SerdePair(serdes.key))
     }
 
     // MARK: Topics and tables
@@ -249,6 +249,7 @@ public struct KStream<Key, Value> {
         let next = graph.add(name, after: [input.node]) { topology, node in
             try table.write(name, parents: node.parentNames, to: &topology)
         }
-        return table.handle(graph: graph, node: next, serdes: store.serdes, sources: input.sources)
+        return table.makeTable(
+            graph: graph, node: next, serdes: store.serdes, sources: input.sources)
     }
 }

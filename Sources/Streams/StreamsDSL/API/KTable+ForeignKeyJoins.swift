@@ -86,12 +86,12 @@ private struct ForeignKeyJoinBuilder<Key, Value, ForeignKey, Other, Result> {
         }
         let resultName = name("OUTPUT-", "-result")
         let store = graph.store(
-            materialized, inheriting: Serdes(left.serdes.key), prefix: "KTABLE-FK-JOIN-OUTPUT-")
+            materialized, inheriting: SerdePair(left.serdes.key), prefix: "KTABLE-FK-JOIN-OUTPUT-")
         let table = SourceTable(store)
         let result = graph.add(resultName, after: [resolver]) { topology, node in
             try table.write(node.name, parents: node.parentNames, to: &topology)
         }
-        return table.handle(graph: graph, node: result, serdes: store.serdes, sources: sources)
+        return table.makeTable(graph: graph, node: result, serdes: store.serdes, sources: sources)
     }
 
     private func name(_ prefix: String, _ suffix: String) -> String {

@@ -38,7 +38,7 @@ extension KTable {
         named: String?, _ joiner: @escaping @Sendable (Key, Value?, Other?) throws -> Result?
     ) -> KTable<Key, Result> {
         let store = materialized.map {
-            graph.store($0, inheriting: Serdes(serdes.key), prefix: "KTABLE-MERGE-")
+            graph.store($0, inheriting: SerdePair(serdes.key), prefix: "KTABLE-MERGE-")
         }
         let name = graph.name("KTABLE-MERGE-", given: named)
         let leftName = graph.name("KTABLE-JOINTHIS-", given: named, suffix: "-join-this")
@@ -73,7 +73,7 @@ extension KTable {
         }
         next.isOutputVersioned = store?.history != nil
         return KTable<Key, Result>(
-            graph: graph, node: next, serdes: store?.serdes ?? Serdes(serdes.key),
+            graph: graph, node: next, serdes: store?.serdes ?? SerdePair(serdes.key),
             sources: sources + other.sources, storeName: store?.name, output: output,
             view: {
                 store.map { .store($0.name, history: $0.history) } ?? left.view(this: right.other)

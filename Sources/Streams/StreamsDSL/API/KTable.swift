@@ -9,7 +9,7 @@ public import StreamsState
 public struct KTable<Key, Value> {
     let graph: LogicalGraph
     let node: GraphNode
-    let serdes: Serdes<Key, Value>
+    let serdes: SerdePair<Key, Value>
     /// The sources of the table's sub-topology.
     let sources: [String]
     /// The name under which the table's store can be queried, or nil if it has none.
@@ -62,7 +62,7 @@ public struct KTable<Key, Value> {
         as materialized: Materialized<Key, NewValue>? = nil, named: String? = nil,
         _ transform: @escaping @Sendable (Key, Value) throws -> NewValue?
     ) -> KTable<Key, NewValue> {
-        derive("KTABLE-MAPVALUES-", as: materialized, named: named, serdes: Serdes(serdes.key)) {
+        derive("KTABLE-MAPVALUES-", as: materialized, named: named, serdes: SerdePair(serdes.key)) {
             _ in
             { key, value in try value.flatMap { try transform(key, $0) } }
         }
@@ -77,7 +77,7 @@ public struct KTable<Key, Value> {
         _ make: @escaping @Sendable (ProcessingContext) throws -> (Key, Value?) throws -> NewValue?
     ) -> KTable<Key, NewValue> {
         derive(
-            Self.transformPrefix, as: materialized, named: named, serdes: Serdes(serdes.key),
+            Self.transformPrefix, as: materialized, named: named, serdes: SerdePair(serdes.key),
             stores: stores, make)
     }
 
@@ -99,7 +99,7 @@ public struct KTable<Key, Value> {
 
     private func derive<NewValue>(
         _ prefix: String, as materialized: Materialized<Key, NewValue>?, named: String?,
-        serdes: Serdes<Key, NewValue>, stores: [any AnyStoreDefinition] = [],
+        serdes: SerdePair<Key, NewValue>, stores: [any AnyStoreDefinition] = [],
         skipsEmptyUpdates: Bool = false,
         _ make: @escaping DerivedTable<Key, Value, NewValue>.Factory
     ) -> KTable<Key, NewValue> {
@@ -152,7 +152,9 @@ final class SourceTable<Key, Value> {
         isMaterialized = store.settings.name != nil
     }
 
-    func handle(graph: LogicalGraph, node: GraphNode, serdes: Serdes<Key, Value>, sources: [String])
+    func makeTable(
+        graph: LogicalGraph, node: GraphNode, serdes: SerdePair<Key, Value>, sources: [String]
+    )
         -> KTable<Key, Value>
     {
         node.isOutputVersioned = store.history != nil

@@ -57,7 +57,8 @@ struct StreamJoinPlan<Key, Left, Right> {
     }
 
     func writeWindow<Value>(
-        _ side: Side, _ serdes: Serdes<Key, Value>, parents: [String], to topology: inout Topology
+        _ side: Side, _ serdes: SerdePair<Key, Value>, parents: [String],
+        to topology: inout Topology
     ) throws {
         let (key, value) = try serdes.required(by: "Store \(side.store)")
         var changelog = changelog

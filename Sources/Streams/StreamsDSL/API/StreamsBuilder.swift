@@ -34,7 +34,7 @@ public final class StreamsBuilder {
         timestampExtractor: TimestampExtractor<Key, Value>? = nil
     ) -> KStream<Key, Value> {
         let name = graph.name("KSTREAM-SOURCE-", given: named)
-        let serdes = Serdes(key, value)
+        let serdes = SerdePair(key, value)
         let node = graph.add(name, after: [graph.root]) { topology, _ in
             let (key, value) = try serdes.required(by: "Source \(name)")
             try topology.addSource(
@@ -53,7 +53,8 @@ public final class StreamsBuilder {
         offsetReset: SourceOffsetReset? = nil,
         timestampExtractor: TimestampExtractor<Key, Value>? = nil
     ) -> KTable<Key, Value> {
-        let store = graph.store(materialized, inheriting: Serdes(key, value), prefix: topic + "-")
+        let store = graph.store(
+            materialized, inheriting: SerdePair(key, value), prefix: topic + "-")
         let serdes = store.serdes.overridden(key: key, value: value)
         let source = graph.name("KSTREAM-SOURCE-", given: named, suffix: "-source")
         let name = graph.name("KTABLE-SOURCE-", given: named)
@@ -68,7 +69,7 @@ public final class StreamsBuilder {
                 try topology.useSourceTopic(topic, asChangelogOf: store.name)
             }
         }
-        return table.handle(graph: graph, node: node, serdes: serdes, sources: [source])
+        return table.makeTable(graph: graph, node: node, serdes: serdes, sources: [source])
     }
 
     /// Reads all partitions of a topic into a table on every instance. A stream can join it on any key.
@@ -77,7 +78,8 @@ public final class StreamsBuilder {
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
         timestampExtractor: TimestampExtractor<Key, Value>? = nil
     ) -> GlobalKTable<Key, Value> {
-        var store = graph.store(materialized, inheriting: Serdes(key, value), prefix: topic + "-")
+        var store = graph.store(
+            materialized, inheriting: SerdePair(key, value), prefix: topic + "-")
         graph.require(store.history == nil, "The global table \(topic) cannot be versioned.")
         store.settings.changelog = .disabled
         let serdes = store.serdes.overridden(key: key, value: value)
@@ -107,7 +109,7 @@ public final class StreamsBuilder {
     ) {
         let names = globalNames(named)
         graph.add(names.processor, after: [graph.root]) { topology, _ in
-            let (key, value) = try Serdes(key, value).required(by: "Source \(names.source)")
+            let (key, value) = try SerdePair(key, value).required(by: "Source \(names.source)")
             try topology.addGlobalStore(
                 store, names: names, topic: topic, key: key, value: value, make)
         }
@@ -142,7 +144,8 @@ public struct GlobalKTable<Key, Value>: Sendable {
 extension LogicalGraph {
     /// Applies the defaults to the settings of a store. A store without a name gets a generated name.
     func store<Key, Value>(
-        _ settings: Materialized<Key, Value>?, inheriting serdes: Serdes<Key, Value>, prefix: String
+        _ settings: Materialized<Key, Value>?, inheriting serdes: SerdePair<Key, Value>,
+        prefix: String
     ) -> StoreSpec<Key, Value> {
         StoreSpec(settings, inheriting: serdes, options: options, generatedName: storeName(prefix))
     }

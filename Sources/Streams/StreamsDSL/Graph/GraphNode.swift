@@ -90,7 +90,7 @@ final class GraphNode {
     }
 
     /// Removes the node's references, which form cycles.
-    func dismantle() {
+    func removeReferences() {
         (parents, children, role) = ([], [], .processor)
         write = { _, _ in }
     }

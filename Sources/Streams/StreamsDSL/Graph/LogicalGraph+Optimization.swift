@@ -2,7 +2,7 @@ import StreamsCore
 
 extension LogicalGraph {
     /// A group of repartition nodes that a single node directly after `origin` can replace.
-    private typealias Candidate = (origin: GraphNode, repartitions: [GraphNode])
+    private typealias RepartitionGroup = (origin: GraphNode, repartitions: [GraphNode])
 
     /// Rewrites the graph in the same order as Kafka does, because the result determines the internal topics.
     func optimize() {
@@ -10,7 +10,7 @@ extension LogicalGraph {
         let candidates = repartitionCandidates()
         mergeDuplicateSources()
         if options.optimizations.contains(.mergeRepartitionTopics) {
-            for candidate in movedToMerges(candidates) { mergeRepartitions(candidate) }
+            for candidate in moveOriginsToMerges(candidates) { mergeRepartitions(candidate) }
         }
         if options.optimizations.contains(.singleStoreSelfJoin) { rewriteSelfJoins() }
     }
@@ -37,8 +37,8 @@ extension LogicalGraph {
         }
     }
 
-    private func repartitionCandidates() -> [Candidate] {
-        var candidates: [Candidate] = []
+    private func repartitionCandidates() -> [RepartitionGroup] {
+        var candidates: [RepartitionGroup] = []
         for node in nodes {
             if node.traits.contains(.changesKey) { candidates.append((node, [])) }
             guard case .implicitRepartition = node.role else { continue }
@@ -53,8 +53,8 @@ extension LogicalGraph {
     }
 
     /// Makes a merge the origin of the repartition nodes that follow it, so that they cover all of its inputs.
-    private func movedToMerges(_ candidates: [Candidate]) -> [Candidate] {
-        var moved: [Candidate] = []
+    private func moveOriginsToMerges(_ candidates: [RepartitionGroup]) -> [RepartitionGroup] {
+        var moved: [RepartitionGroup] = []
         var replaced: [GraphNode] = []
         for merge in nodes where merge.traits.contains(.merges) {
             let upstream = candidates.filter { candidate in
@@ -67,7 +67,7 @@ extension LogicalGraph {
         return candidates.filter { kept in !replaced.contains { $0 === kept.origin } } + moved
     }
 
-    private func mergeRepartitions(_ candidate: Candidate) {
+    private func mergeRepartitions(_ candidate: RepartitionGroup) {
         let origin = candidate.origin
         // A node is no longer a descendant if an earlier merge has replaced it.
         let repartitions = candidate.repartitions.filter {

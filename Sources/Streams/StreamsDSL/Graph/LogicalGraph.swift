@@ -20,7 +20,7 @@ final class LogicalGraph {
     init(options: StreamsBuilderOptions) { self.options = options }
 
     deinit {
-        for node in nodes + [root] { node.dismantle() }
+        for node in nodes + [root] { node.removeReferences() }
     }
 
     // MARK: Names

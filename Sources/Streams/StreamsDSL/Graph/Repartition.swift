@@ -5,7 +5,7 @@ import StreamsCore
 struct Repartition<Key, Value> {
     /// The name of the topic, to which "-repartition" is appended unless it is already there.
     var baseName: String
-    var serdes: Serdes<Key, Value>
+    var serdes: SerdePair<Key, Value>
     var partitioner: StreamPartitioner<Key, Value>?
     var partitions: Int32?
     /// True if the user requested the topic, so that the optimizer must keep it.

@@ -13,8 +13,8 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
     let isLeftJoin: Bool
     let subscriptionTopic: String
     let storeName: String
-    let left: Serdes<Key, Value>
-    let right: Serdes<ForeignKey, ForeignValue>
+    let left: SerdePair<Key, Value>
+    let right: SerdePair<ForeignKey, ForeignValue>
     let foreignKey: @Sendable (Key, Value) throws -> ForeignKey?
     let joiner: @Sendable (Key, Value, ForeignValue?) throws -> Result?
 

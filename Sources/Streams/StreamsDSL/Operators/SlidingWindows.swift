@@ -5,7 +5,7 @@ import StreamsState
 // 1 and exists only if it contains a record. A stored window has the timestamp of its latest record. Windows are
 // updated in the same order as in Kafka's `KStreamSlidingWindowAggregate`.
 extension TimeWindowProcessor {
-    private typealias Stored = StoreEntry<Windowed<Key>, Aggregate>
+    private typealias StoredWindow = StoreEntry<Windowed<Key>, Aggregate>
 
     func processSliding(_ record: StreamRecord<Key, Value>) throws {
         guard let key = record.key, record.value != nil else {
@@ -13,17 +13,17 @@ extension TimeWindowProcessor {
         }
         streamTime = max(streamTime, record.timestamp)
         let lastWindow = window(at: record.timestamp)
-        guard lastWindow.end >= closeTime else { return dropLate(lastWindow) }
-        guard record.timestamp >= windows.size else { return try addEarly(record, key: key) }
-        try addRegular(record, key: key)
+        guard lastWindow.end >= closeTime else { return dropLateRecord(lastWindow) }
+        guard record.timestamp >= windows.size else { return try addEarlyRecord(record, key: key) }
+        try addRegularRecord(record, key: key)
         try emitClosedWindowsIfDue(headers: record.headers)
     }
 
-    private func addRegular(_ record: StreamRecord<Key, Value>, key: Key) throws {
+    private func addRegularRecord(_ record: StreamRecord<Key, Value>, key: Key) throws {
         let time = record.timestamp
         var starts: [Int64] = []
-        var latestContaining: Stored?
-        var latestBefore: Stored?
+        var latestContaining: StoredWindow?
+        var latestBefore: StoredWindow?
         var previousTime: Int64?
         let earliest = max((time - windows.size).saturatingSubtract(windows.size), 0)
         let found = try store.fetch(
@@ -63,11 +63,11 @@ extension TimeWindowProcessor {
     }
 
     /// Adds a record whose left window would start before the epoch. Such records share the window that starts at 0.
-    private func addEarly(_ record: StreamRecord<Key, Value>, key: Key) throws {
+    private func addEarlyRecord(_ record: StreamRecord<Key, Value>, key: Key) throws {
         let time = record.timestamp
         var starts: [Int64] = []
-        var first: Stored?
-        var latestContaining: Stored?
+        var first: StoredWindow?
+        var latestContaining: StoredWindow?
         try store.fetch(key, from: 0, through: time + 1).forEach { stored in
             let start = stored.key.window.start
             starts.append(start)
@@ -89,7 +89,8 @@ extension TimeWindowProcessor {
     }
 
     private func createRightWindow(
-        of record: StreamRecord<Key, Value>, key: Key, copying source: Stored?, existing: [Int64]
+        of record: StreamRecord<Key, Value>, key: Key, copying source: StoredWindow?,
+        existing: [Int64]
     ) throws {
         guard let source, source.timestamp > record.timestamp,
             !existing.contains(record.timestamp + 1)
@@ -107,7 +108,7 @@ extension TimeWindowProcessor {
         with record: StreamRecord<Key, Value>, key: Key
     ) throws {
         let window = window(at: start)
-        guard window.end >= closeTime else { return dropLate(window) }
+        guard window.end >= closeTime else { return dropLateRecord(window) }
         let new = try aggregator.add(key, record.value, old)
         let time = max(record.timestamp, oldTime)
         try store.put(key, new, windowStart: start, timestamp: time, headers: [])

@@ -86,7 +86,7 @@ struct Suppression<Key, Value>: Sendable {
     let delay: Int64
     /// For final results, the end of a key's window. The delay then starts at that time, and tombstones are dropped.
     let windowEnd: (@Sendable (Key) -> Int64)?
-    let serdes: Serdes<Key, Value>
+    let serdes: SerdePair<Key, Value>
 
     /// Returns a view that hides the updates that are still buffered.
     func view(over parent: TableView<Key, Value>) -> TableView<Key, Value> {

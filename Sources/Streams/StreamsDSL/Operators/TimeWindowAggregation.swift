@@ -121,7 +121,7 @@ final class TimeWindowProcessor<Key, Value, Aggregate> {
         Window(start: start, end: start.saturatingAdd(windows.size))
     }
 
-    func dropLate(_ window: Window) {
+    func dropLateRecord(_ window: Window) {
         context.recordDropped(
             "The window from \(window.start) to \(window.end) is closed at stream time \(streamTime)."
         )
@@ -134,7 +134,7 @@ final class TimeWindowProcessor<Key, Value, Aggregate> {
 
     private func add(_ record: StreamRecord<Key, Value>, key: Key, toWindowAt start: Int64) throws {
         let window = window(at: start)
-        guard window.end > closeTime else { return dropLate(window) }
+        guard window.end > closeTime else { return dropLateRecord(window) }
         var change = Change<Aggregate>()
         var time = record.timestamp
         try store.update(key, windowStart: start) { stored in

@@ -4,7 +4,7 @@ import StreamsCore
 import StreamsState
 
 /// The key and value serdes of an operator's output. A serde is nil if it is unknown.
-struct Serdes<Key, Value>: Sendable {
+struct SerdePair<Key, Value>: Sendable {
     let key: Serde<Key>?
     let value: Serde<Value>?
 
@@ -45,13 +45,13 @@ extension Optional {
 /// The settings of a store after the defaults were applied (Kafka's `MaterializedInternal`).
 struct StoreSpec<Key, Value>: Sendable {
     let name: String
-    let serdes: Serdes<Key, Value>
+    let serdes: SerdePair<Key, Value>
     var settings: Materialized<Key, Value>
     let options: StreamsBuilderOptions
 
     /// Applies the defaults to `settings`. `generatedName` is evaluated only if `settings` has no name.
     init(
-        _ settings: Materialized<Key, Value>?, inheriting serdes: Serdes<Key, Value>,
+        _ settings: Materialized<Key, Value>?, inheriting serdes: SerdePair<Key, Value>,
         options: StreamsBuilderOptions, generatedName: @autoclosure () -> String
     ) {
         self.settings = settings ?? Materialized()

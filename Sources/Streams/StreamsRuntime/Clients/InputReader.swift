@@ -70,7 +70,7 @@ final class InputReader {
     private var buffersByPartition: [TopicPartition: InputBuffer] = [:]
     /// The time until which partitions without lag stay paused. A fetch that contains only such partitions would wait
     /// at the broker, and would delay the next fetch of a full partition.
-    private var holdsIdlePartitionsUntil = Instant.zero
+    private var idlePartitionsPausedUntil = Instant.zero
 
     init(
         thread: Int, settings: InstanceSettings, runtime: ClientRuntime, log: ThrottledLog,
@@ -151,9 +151,9 @@ final class InputReader {
         let limit = min(max(budget / max(buffers.count, 1), 1), Self.partitionBytesMax)
         let now = driver.runtime.loop.now
         if buffers.contains(where: { $0.byteCount >= limit && !$0.isPaused }) {
-            holdsIdlePartitionsUntil = now + fetchWait
+            idlePartitionsPausedUntil = now + fetchWait
         }
-        let holds = now < holdsIdlePartitionsUntil && buffers.contains { $0.byteCount >= limit }
+        let holds = now < idlePartitionsPausedUntil && buffers.contains { $0.byteCount >= limit }
         for buffer in buffers {
             let isPaused = buffer.byteCount >= limit || (holds && buffer.lag == 0)
             guard isPaused != buffer.isPaused else { continue }

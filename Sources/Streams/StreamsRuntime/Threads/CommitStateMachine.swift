@@ -76,24 +76,24 @@ package struct CommitStateMachine {
 /// The retry policy of a thread that restarts its tasks after failures. It sets the backoff and the time limit.
 package struct RecoveryPolicy {
     private let timeout: Duration
-    private var streak: (start: Instant, last: Instant, count: Int)?
+    private var failures: (start: Instant, last: Instant, count: Int)?
 
     package init(timeout: Duration) { self.timeout = timeout }
 
     /// Returns the backoff before the next attempt, or nil if failures have prevented every commit for the timeout.
     package mutating func failed(now: Instant) -> Duration? {
         // An idle thread does not commit, so a long time without failures also resets the backoff and the time limit.
-        guard let previous = streak, now - previous.last <= max(timeout, .seconds(300)) else {
-            streak = (now, now, 0)
+        guard let previous = failures, now - previous.last <= max(timeout, .seconds(300)) else {
+            failures = (now, now, 0)
             return .zero
         }
         guard now - previous.start < timeout else {
-            streak = nil
+            failures = nil
             return nil
         }
-        streak = (previous.start, now, previous.count + 1)
+        failures = (previous.start, now, previous.count + 1)
         return Duration.milliseconds(100).doubled(min(previous.count, 8), upTo: .seconds(2))
     }
 
-    package mutating func committed() { streak = nil }
+    package mutating func committed() { failures = nil }
 }

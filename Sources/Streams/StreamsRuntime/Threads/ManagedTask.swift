@@ -85,8 +85,8 @@ final class ManagedTask {
     }
 
     /// Passes buffered batches to each empty input, and returns true if there were any.
-    func feed(_ task: StreamTask, options: ProcessingOptions, now: Int64) throws -> Bool {
-        var hasFed = false
+    func addBatches(to task: StreamTask, options: ProcessingOptions, now: Int64) throws -> Bool {
+        var hasAdded = false
         for (input, buffer) in buffers.enumerated()
         where !buffer.isEmpty && task.isEmpty(input: input) {
             let records = try buffer.decode(
@@ -94,9 +94,9 @@ final class ManagedTask {
                 bytes: options.bufferedBytesPerPartition)
             try task.add(
                 records, toInput: input, position: buffer.position ?? 0, lag: buffer.lag, now: now)
-            hasFed = true
+            hasAdded = true
         }
-        return hasFed
+        return hasAdded
     }
 
     var totals: ProcessingTotals {

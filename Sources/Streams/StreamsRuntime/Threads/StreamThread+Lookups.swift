@@ -5,7 +5,7 @@ internal import StreamsCore
 internal import StreamsState
 
 /// The times at which a thread may send each kind of request. One request of each kind can be in flight.
-struct LookupSchedule {
+struct RequestSchedule {
     enum Kind { case metadata, committedOffsets, standbyLimits, endOffsets, inputEnds, purge }
 
     /// The time without progress after which a thread logs what it is waiting for.
@@ -23,7 +23,7 @@ struct LookupSchedule {
 
     func isDue(_ kind: Kind, now: Instant) -> Bool { now >= notBefore[kind] ?? .zero }
 
-    mutating func isWaitingLong(for task: StreamTaskID, now: Instant) -> Bool {
+    mutating func hasWaitedTooLong(for task: StreamTaskID, now: Instant) -> Bool {
         waitingSince[task] = waitingSince[task] ?? now
         return now - (waitingSince[task] ?? now) >= Self.warningDelay
     }
@@ -49,7 +49,7 @@ extension StreamThread {
 
     /// Returns the callback of a request. `apply` returns the time until the next request of this kind.
     private func completion<Value>(
-        of kind: LookupSchedule.Kind, action: String,
+        of kind: RequestSchedule.Kind, action: String,
         apply: @escaping (StreamThread, Value) -> Duration
     ) -> (Result<Value, ClientError>) -> Void {
         lookups.notBefore[kind] = .distantFuture
@@ -248,7 +248,7 @@ extension StreamThread {
             log.warn(about: "global", problem)
         }
         for task in tasks where task.phase != .restoring && task.phase != .running {
-            guard now - task.openTime >= LookupSchedule.warningDelay else { continue }
+            guard now - task.openTime >= RequestSchedule.warningDelay else { continue }
             let topics =
                 task.phase == .awaitingEndOffsets
                     || (!task.hasCheckedTopicIDs && !task.cursors.isEmpty)
@@ -269,7 +269,7 @@ extension StreamThread {
         guard let behind = restoring.first(where: { $0.endOffset != nil && !$0.isCaughtUp }),
             sum == lookups.restoreProgress.sum
         else { return lookups.restoreProgress = (sum, now) }
-        guard now - lookups.restoreProgress.time >= LookupSchedule.warningDelay else { return }
+        guard now - lookups.restoreProgress.time >= RequestSchedule.warningDelay else { return }
         log.warn(
             about: "restore",
             "Store \(behind.store) of task \(behind.task) is waiting at offset \(behind.position ?? 0) of "

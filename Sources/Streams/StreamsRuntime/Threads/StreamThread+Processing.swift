@@ -62,9 +62,10 @@ extension StreamThread {
     private func processSlice(of task: ManagedTask, _ active: StreamTask, clock: inout Instant)
         throws -> Bool
     {
-        let hasFed = try task.feed(active, options: context.settings.processing, now: wallTime)
+        let hasAdded = try task.addBatches(
+            to: active, options: context.settings.processing, now: wallTime)
         let count = try active.process(limit: task.sliceSize, now: wallTime)
-        guard count > 0 else { return hasFed }
+        guard count > 0 else { return hasAdded }
         let start = clock
         clock = runtime.loop.clock
         if clock - start >= Self.turnTimeMax {
@@ -137,7 +138,7 @@ extension StreamThread {
                 log.warn(about: "commit", "The offset commit failed and is being retried: \(error)")
             }
         }
-        if let step = commit.step, now - commit.startTime >= LookupSchedule.warningDelay {
+        if let step = commit.step, now - commit.startTime >= RequestSchedule.warningDelay {
             log.warn(
                 about: "commit",
                 "A commit is waiting for the brokers in the step \(step), and processing is suspended."

@@ -59,7 +59,7 @@ extension StreamThread {
             )
         }
         guard let state = try states.open(id, stores: subtopology.stores) else {
-            if lookups.isWaitingLong(for: id, now: now) {
+            if lookups.hasWaitedTooLong(for: id, now: now) {
                 log.warn(
                     about: "lock",
                     "Task \(id) is waiting for another thread to release its state directory.")
@@ -86,7 +86,7 @@ extension StreamThread {
 
     /// Closes a task and discards its uncommitted writes. The caller removes it from `tasks`.
     func close(_ task: ManagedTask) throws {
-        closedTotals.add(task.totals)
+        closedTaskTotals.add(task.totals)
         if task.phase == .restoring {
             emit(
                 task.role == .active
@@ -221,7 +221,7 @@ extension StreamThread {
     func closeGlobalTask() {
         guard let task = global.take()?.task else { return }
         assignChangelogs()
-        closedTotals.add(task.totals)
+        closedTaskTotals.add(task.totals)
         do {
             try task.close()
         } catch {
@@ -235,7 +235,7 @@ extension StreamThread {
     func reportProgress() {
         metrics.isRunning = isRunning
         metrics.tasks = tasks.map(\.metrics)
-        metrics.totals = metrics.tasks.reduce(into: closedTotals) { $0.add($1.totals) }
+        metrics.totals = metrics.tasks.reduce(into: closedTaskTotals) { $0.add($1.totals) }
         if let global { metrics.totals.add(global.task.totals) }
         metrics.bufferedInputBytes = inputs.bufferedBytes
         metrics.cacheBytes = cacheBudget.usedBytes

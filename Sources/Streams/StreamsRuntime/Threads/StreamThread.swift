@@ -58,10 +58,10 @@ final class StreamThread {
     var commit: CommitStateMachine
     var commitResult: Result<Void, ClientError>?
     var recovery: RecoveryPolicy
-    var lookups = LookupSchedule()
+    var lookups = RequestSchedule()
     var metrics: ThreadMetrics
     /// The totals of the tasks that have been closed.
-    var closedTotals = ProcessingTotals()
+    var closedTaskTotals = ProcessingTotals()
     /// The index in `tasks` at which the next turn starts processing.
     var nextTask = 0
     /// An error from a network callback, which the next call of `runTurn` handles.
@@ -157,7 +157,7 @@ final class StreamThread {
         } catch {
             handle(error)
         }
-        if isTick { maintainStates() }
+        if isTick { cleanUpTaskStates() }
         if now >= nextReport || metrics.isRunning != isRunning {
             nextReport = now + Self.reportInterval
             reportProgress()
@@ -194,7 +194,7 @@ final class StreamThread {
         return new
     }
 
-    private func maintainStates() {
+    private func cleanUpTaskStates() {
         states.closeIdleStates(now: now)
         guard now >= nextCleanup, isRunning else { return }
         nextCleanup = now + Self.cleanupInterval
