@@ -1,6 +1,6 @@
 import ConnectAPI
-import ConnectPlugins
-import ConnectRuntime
+import ConnectWorker
+import MartletConnect
 
 /// Renders `docs/connect-settings.md` from the tables of the worker and of the built-in plug-ins.
 enum ConnectSettingsPage {

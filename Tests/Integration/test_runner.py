@@ -37,7 +37,7 @@ class Priorities(unittest.TestCase):
                 self.assertTrue(os.path.exists(os.path.join(ROOT, path)), path)
 
     def test_the_modules_of_a_changed_component_run_first(self):
-        order = priorities.in_order(priorities.DEFERRABLE, ["Sources/Schemas/Avro/Avro.md"], "commit")
+        order = priorities.in_order(priorities.DEFERRABLE, ["Sources/Schemas/SchemaFormats/SchemaFormats.md"], "commit")
         affected = set(priorities.COMPONENTS["schemas"].deferrable)
         self.assertEqual(set(order[: len(affected)]), affected)
 

@@ -50,7 +50,7 @@ COMPONENTS = {
         ("test_examples", "test_streams_examples", "test_swift_client"),
     ),
     "monitoring": Component(
-        ("docker/monitoring", "Sources/Formats/Telemetry", "Sources/Server/NodeMetrics"),
+        ("docker/monitoring", "Sources/Formats/Telemetry", "Sources/Server/Broker/Metrics"),
         ("test_consumer_lag", "test_monitoring"),
     ),
     "packaging": Component(("docker", "Makefile"), ("test_packages",)),

@@ -1,6 +1,6 @@
 internal import Bytes
 internal import ConnectAPI
-internal import ConnectConverters
+internal import ConnectFormats
 internal import Platform
 internal import Ports
 private import Synchronization

@@ -1,5 +1,5 @@
 internal import ConnectAPI
-internal import ConnectConverters
+internal import ConnectFormats
 
 /// The settings of the HTTP sink. Their names are those of Confluent's connector.
 enum HTTPSinkSettings {

@@ -1,8 +1,7 @@
 internal import Bytes
 internal import ConnectAPI
-internal import ConnectConverters
-internal import ConnectTime
-internal import HTTPRouting
+internal import ConnectFormats
+internal import HTTP
 internal import Ports
 
 /// The task of the HTTP sink. It buffers nothing between calls, so every consumed offset is safe to commit.

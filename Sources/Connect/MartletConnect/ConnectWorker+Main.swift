@@ -1,6 +1,5 @@
 public import ConnectAPI
-internal import ConnectPlugins
-public import ConnectRuntime
+public import ConnectWorker
 internal import Platform
 
 extension ConnectWorker {

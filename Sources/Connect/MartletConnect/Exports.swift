@@ -1,4 +1,3 @@
 // The public API of MartletConnect: the plug-in protocols, the built-in plug-ins and the worker.
 @_exported public import ConnectAPI
-@_exported public import ConnectPlugins
-@_exported public import ConnectRuntime
+@_exported public import ConnectWorker

@@ -1,11 +1,9 @@
 internal import Bytes
-internal import Client
+internal import ClientRuntime
 internal import ClientSetup
-internal import ConsoleData
 internal import Cryptography
-internal import HTTPAccess
+internal import HTTP
 internal import HTTPClient
-internal import HTTPRouting
 internal import Model
 internal import Ports
 internal import SASL

@@ -1,6 +1,5 @@
 internal import ClientSetup
-internal import HTTPAccess
-public import HTTPRouting
+public import HTTP
 public import HTTPServer
 internal import Model
 public import Ports

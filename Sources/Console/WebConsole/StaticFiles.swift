@@ -1,6 +1,5 @@
 internal import Bytes
-internal import ConsoleAssets
-internal import HTTPRouting
+internal import HTTP
 internal import Platform
 internal import Ports
 

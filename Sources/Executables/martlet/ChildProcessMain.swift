@@ -1,8 +1,7 @@
 internal import ChildSupervision
 internal import ClientSetup
-internal import ClusterHistory
 internal import Configuration
-internal import HTTPRouting
+internal import HTTP
 internal import HTTPServer
 internal import Model
 internal import Platform

@@ -1,9 +1,8 @@
 internal import Broker
 internal import ChildSupervision
 internal import ClientSetup
-internal import ClusterHistory
 internal import Configuration
-internal import HTTPRouting
+internal import HTTP
 internal import HTTPServer
 internal import Model
 internal import Networking

@@ -3,8 +3,8 @@ internal import Bytes
 internal import ChildSupervision
 internal import ClientSetup
 internal import Configuration
+internal import HTTP
 internal import HTTPClient
-internal import HTTPRouting
 internal import HTTPServer
 internal import IdentityProviders
 internal import Model

@@ -4,7 +4,6 @@
 internal import Bytes
 internal import MartletStreamsSimulation
 internal import Platform
-internal import RegistrySimulation
 internal import Simulation
 
 /// The wall-clock timeout in seconds for simulating one seed. It allows for a debug build on a slow machine.

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import HTTPRouting
+internal import HTTP
 private import Synchronization
 
 /// The bounded buffer between the producer of a streamed body, on any thread, and its connection.

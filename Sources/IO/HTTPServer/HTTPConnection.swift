@@ -1,6 +1,6 @@
 internal import Bytes
 internal import CMicroHTTP
-internal import HTTPRouting
+internal import HTTP
 internal import Model
 internal import Platform
 internal import Ports

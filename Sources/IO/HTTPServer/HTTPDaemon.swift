@@ -1,5 +1,5 @@
 internal import CMicroHTTP
-internal import HTTPRouting
+internal import HTTP
 internal import Model
 internal import Networking
 internal import Platform

@@ -1,5 +1,5 @@
 internal import CMicroHTTP
-public import HTTPRouting
+public import HTTP
 public import Model
 internal import Platform
 internal import Ports

@@ -1,6 +1,5 @@
 internal import RegistryClient
 internal import SchemaFormats
-internal import SchemaModel
 internal import Serialization
 
 /// The steps that the serdes of all formats share: selecting the writer's schema, and loading a record's schema.

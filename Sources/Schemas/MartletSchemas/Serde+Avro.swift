@@ -1,7 +1,5 @@
-internal import Avro
 public import RegistryClient
-internal import SchemaFormats
-public import SchemaModel
+public import SchemaFormats
 public import Serialization
 
 extension Serde where Value: Codable & SendableMetatype {

@@ -1,5 +1,4 @@
 public import SchemaFormats
-public import SchemaModel
 public import TextFormats
 
 /// A key or value whose schema has been loaded.

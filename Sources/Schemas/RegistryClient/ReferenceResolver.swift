@@ -1,4 +1,4 @@
-internal import SchemaModel
+internal import SchemaFormats
 
 /// The collector of the direct and indirect references of a schema, in the order that a parser needs.
 struct ReferenceResolver {

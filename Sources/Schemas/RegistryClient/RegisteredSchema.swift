@@ -1,4 +1,4 @@
-public import SchemaModel
+public import SchemaFormats
 internal import TextFormats
 
 /// The text of a schema, with what a parser needs in addition.

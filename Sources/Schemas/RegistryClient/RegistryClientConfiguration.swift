@@ -1,6 +1,6 @@
 internal import Bytes
 internal import Configuration
-internal import HTTPRouting
+internal import HTTP
 public import Model
 
 /// The addresses, credentials and limits of a `SchemaRegistryClient`. It contains secrets, so it must not be printed.

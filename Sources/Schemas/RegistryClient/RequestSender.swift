@@ -1,5 +1,5 @@
 internal import Bytes
-internal import HTTPRouting
+internal import HTTP
 internal import Model
 internal import Platform
 internal import Ports

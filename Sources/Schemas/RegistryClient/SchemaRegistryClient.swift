@@ -1,7 +1,6 @@
 internal import HTTPClient
 public import Ports
 public import SchemaFormats
-public import SchemaModel
 public import TextFormats
 
 /// A client of the REST API of Confluent's Schema Registry, which Martlet's registry also implements.

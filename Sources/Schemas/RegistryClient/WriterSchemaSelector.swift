@@ -1,5 +1,4 @@
 public import SchemaFormats
-internal import SchemaModel
 
 /// The registered schema with which a serializer writes a record.
 public struct WriterSchema: Sendable {

@@ -1,10 +1,9 @@
-internal import Client
+internal import ClientRuntime
 internal import ClientSetup
 public import Configuration
 public import Model
 internal import Ports
 internal import RegistryCore
-internal import RegistryService
 internal import Synchronization
 public import Telemetry
 internal import TextFormats

@@ -1,11 +1,10 @@
-internal import Client
+internal import ClientRuntime
 public import ClientSetup
 internal import Configuration
-internal import HTTPAccess
+internal import HTTP
 internal import Model
 internal import Networking
 internal import RegistryCore
-internal import RegistryService
 public import TextFormats
 
 /// The validated settings of a registry instance. The names are those of Confluent's `schema-registry.properties`.

@@ -1,16 +1,14 @@
 internal import Bytes
-internal import Client
+internal import ClientRuntime
 public import ClientSetup
-internal import HTTPAccess
+internal import HTTP
 internal import HTTPClient
-internal import HTTPRouting
 internal import HTTPServer
 internal import Model
 internal import Networking
 internal import Platform
 internal import Ports
 internal import RegistryCore
-internal import RegistryService
 internal import Synchronization
 public import Telemetry
 

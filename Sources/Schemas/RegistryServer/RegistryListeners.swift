@@ -1,6 +1,6 @@
 public import ClientSetup
 public import Configuration
-public import HTTPRouting
+public import HTTP
 public import Model
 internal import Networking
 internal import RegistryCore

@@ -1,7 +1,3 @@
-public import Avro
-public import JSONSchema
-public import Protobuf
-public import SchemaModel
 public import TextFormats
 
 /// A schema of any supported type. Its members have the meaning that `ParsedSchema` describes.

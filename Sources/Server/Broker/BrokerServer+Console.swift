@@ -1,11 +1,11 @@
-public import ClusterHistory
 internal import ClusterMembership
-public import HTTPRouting
+public import HTTP
 internal import InternalRecords
 internal import Metadata
 public import Model
 public import Ports
 internal import ServerCore
+public import Telemetry
 
 /// The node's data for the web console, which the executable connects to the node.
 extension BrokerServer {

@@ -1,10 +1,8 @@
 internal import Bytes
 internal import Configuration
-internal import HTTPAccess
-internal import HTTPRouting
+internal import HTTP
 internal import LogManager
 internal import Model
-internal import NodeMetrics
 internal import Ports
 internal import RequestDispatch
 internal import ServerCore

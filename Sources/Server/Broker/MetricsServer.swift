@@ -1,6 +1,6 @@
 internal import Bytes
 internal import Configuration
-internal import HTTPRouting
+internal import HTTP
 internal import LogManager
 internal import Model
 internal import Ports

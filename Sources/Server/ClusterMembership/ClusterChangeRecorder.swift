@@ -1,7 +1,7 @@
-internal import ClusterHistory
 internal import InternalRecords
 internal import Metadata
 internal import Model
+internal import Telemetry
 
 /// Derives the web console's timeline from the committed batches of the metadata log (decision 0123).
 struct ClusterChangeRecorder {

@@ -3,7 +3,6 @@ package import LogManager
 package import Metadata
 package import Model
 package import Replication
-package import Security
 package import ServerCore
 
 /// Receives what the control plane publishes to one shard. All methods are called on that shard's loop.

@@ -1,12 +1,10 @@
-package import ClusterHistory
 internal import Configuration
 internal import InternalRecords
 package import Metadata
 package import Model
 internal import Ports
-internal import Security
 internal import ServerCore
-internal import Telemetry
+package import Telemetry
 
 /// The component that replays committed metadata and publishes each new image to the shards, like Kafka's
 /// `MetadataLoader`. Confined to the metadata loop.

@@ -1,11 +1,10 @@
-internal import Coordination
 internal import Groups
 package import Metadata
 package import Model
 package import Ports
 package import Replicas
 package import ServerCore
-internal import ShareState
+internal import Shares
 package import Transactions
 
 extension MetadataImage {

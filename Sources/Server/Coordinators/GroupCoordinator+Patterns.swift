@@ -3,7 +3,6 @@ internal import Metadata
 package import Model
 package import Patterns
 internal import Ports
-internal import Security
 internal import ServerCore
 internal import Telemetry
 

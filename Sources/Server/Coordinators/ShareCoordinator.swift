@@ -1,6 +1,5 @@
 internal import Bytes
 internal import Configuration
-internal import Coordination
 internal import InternalRecords
 internal import Metadata
 internal import Model
@@ -8,7 +7,7 @@ internal import Ports
 internal import Records
 internal import Replicas
 internal import ServerCore
-internal import ShareState
+internal import Shares
 internal import Telemetry
 internal import Wire
 

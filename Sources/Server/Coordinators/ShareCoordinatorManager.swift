@@ -3,7 +3,7 @@ internal import Model
 internal import Ports
 internal import Replicas
 internal import ServerCore
-internal import ShareState
+internal import Shares
 internal import WireMessages
 
 /// The share coordinators of one loop: one for each partition of `__share_group_state` that the loop leads.

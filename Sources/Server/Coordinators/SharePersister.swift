@@ -3,7 +3,7 @@ internal import Metadata
 internal import Model
 internal import Ports
 internal import ServerCore
-internal import ShareState
+internal import Shares
 package import Wire
 internal import WireMessages
 

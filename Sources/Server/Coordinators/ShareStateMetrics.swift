@@ -1,5 +1,5 @@
 internal import Model
-internal import ShareState
+internal import Shares
 internal import Telemetry
 
 /// The metrics of one loop's share coordinators. Only that loop updates them.

@@ -1,6 +1,5 @@
 internal import Bytes
 internal import Configuration
-package import Coordination
 internal import InternalRecords
 internal import Metadata
 package import Model

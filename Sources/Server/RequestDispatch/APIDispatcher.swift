@@ -1,8 +1,8 @@
 internal import Bytes
+internal import Coordinators
 internal import Model
 package import RequestPipeline
 package import ServerCore
-internal import ShareDelivery
 internal import Wire
 
 /// Validates and authorizes the requests of one connection, and passes each to its handler in an `APITable`.

@@ -6,9 +6,7 @@ package import Model
 internal import Replicas
 package import Replication
 internal import RequestPipeline
-package import Security
 package import ServerCore
-internal import ShareDelivery
 
 /// Passes the updates of the control plane to the shard's components, in the order in which they must apply them.
 extension Shard: MetadataListener {

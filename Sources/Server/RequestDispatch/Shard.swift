@@ -6,7 +6,6 @@ package import Ports
 package import Replicas
 package import RequestPipeline
 package import ServerCore
-package import ShareDelivery
 
 /// The components of one event loop. The shard creates and connects them, and request handlers reach them through it.
 ///

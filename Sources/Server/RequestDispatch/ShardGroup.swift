@@ -4,7 +4,6 @@ package import LogManager
 package import Ports
 internal import Replicas
 internal import ServerCore
-internal import ShareDelivery
 
 /// References to the components of all shards of a node, each bound to its loop. Every array is ordered by shard index.
 package struct ShardGroup: Sendable {

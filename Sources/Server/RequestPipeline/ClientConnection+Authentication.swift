@@ -3,8 +3,7 @@ internal import Configuration
 package import Model
 internal import Ports
 internal import SASL
-package import Security
-internal import ServerCore
+package import ServerCore
 internal import Telemetry
 internal import Wire
 

@@ -1,7 +1,6 @@
 package import Bytes
 package import Model
 package import Ports
-internal import Security
 package import ServerCore
 internal import Wire
 

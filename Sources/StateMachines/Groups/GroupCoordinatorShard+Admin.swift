@@ -1,5 +1,4 @@
 public import Bytes
-public import Coordination
 internal import InternalRecords
 public import Model
 

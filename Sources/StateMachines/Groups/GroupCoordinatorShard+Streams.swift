@@ -1,4 +1,3 @@
-public import Coordination
 internal import InternalRecords
 internal import Metadata
 public import Model

@@ -1,4 +1,3 @@
-public import Coordination
 internal import InternalRecords
 public import Model
 

@@ -1,4 +1,3 @@
-public import Coordination
 public import Model
 
 /// Acknowledgements, lock expiry, and changes of the log start offset.

@@ -1,4 +1,3 @@
-public import Coordination
 public import Model
 
 /// Persistence of the delivery state. One write is in flight at a time, and changes made in the meantime are batched

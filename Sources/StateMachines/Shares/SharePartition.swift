@@ -1,4 +1,3 @@
-internal import Coordination
 public import Model
 
 /// The delivery state that a partition leader keeps for one share group (KIP-932). Kafka's class has the same name.

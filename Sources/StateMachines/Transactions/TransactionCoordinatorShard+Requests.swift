@@ -1,4 +1,3 @@
-public import Coordination
 public import Model
 
 /// Handling of transaction requests from producers and partition leaders.

@@ -1,4 +1,3 @@
-internal import Coordination
 public import InternalRecords
 public import Model
 

@@ -1,4 +1,3 @@
-public import Coordination
 public import InternalRecords
 public import Model
 

@@ -3,5 +3,4 @@
 @_exported public import Serialization
 @_exported public import StreamsCore
 @_exported public import StreamsDSL
-@_exported public import StreamsState
 @_exported public import StreamsRuntime

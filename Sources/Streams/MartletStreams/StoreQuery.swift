@@ -1,6 +1,5 @@
-internal import StreamsCore
+public import StreamsCore
 public import StreamsRuntime
-public import StreamsState
 
 /// A kind of store that interactive queries can read.
 public protocol QueryableStore: SendableMetatype {

@@ -1,11 +1,9 @@
-internal import Client
+internal import ClientRuntime
 internal import ClientSetup
 internal import Platform
 internal import Ports
 public import StreamsCore
-internal import StreamsRocksDB
 public import StreamsRuntime
-internal import StreamsState
 private import Synchronization
 
 /// One instance of a stream processing application (Kafka's `KafkaStreams`).

@@ -1,6 +1,6 @@
+internal import ClientRuntime
 internal import ClientSetup
 internal import MartletClient
-internal import Client
 internal import StreamsCore
 internal import StreamsRuntime
 

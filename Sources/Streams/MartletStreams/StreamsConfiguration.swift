@@ -1,4 +1,4 @@
-internal import Client
+internal import ClientRuntime
 internal import ClientSetup
 public import MartletClient
 internal import Model

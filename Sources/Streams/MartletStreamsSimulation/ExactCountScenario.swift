@@ -1,7 +1,6 @@
 internal import Serialization
 internal import StreamsCore
 internal import StreamsRuntime
-internal import StreamsState
 
 /// The project's own exactly-once check, which `simulate --applications` runs. The topology repartitions words and
 /// counts them. Each word's committed output must be exactly 1, 2, 3 and so on up to its number of occurrences.

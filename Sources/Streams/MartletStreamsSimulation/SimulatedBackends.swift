@@ -1,4 +1,4 @@
-internal import StreamsState
+internal import StreamsCore
 
 /// The persistent stores on the disk of one simulated instance. A crash can lose the newest batches of each backend,
 /// as `StateBackend.write` allows.

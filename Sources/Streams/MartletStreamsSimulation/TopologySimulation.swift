@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import Records
 public import Serialization

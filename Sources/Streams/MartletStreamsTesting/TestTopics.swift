@@ -1,6 +1,5 @@
 public import Serialization
 public import StreamsCore
-internal import StreamsState
 
 /// A typed writer for an input topic of a ``TopologyTestDriver``.
 public final class TestInputTopic<Key, Value> {

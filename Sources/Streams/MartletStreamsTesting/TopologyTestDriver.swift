@@ -1,7 +1,6 @@
 internal import Model
 public import Serialization
 public import StreamsCore
-public import StreamsState
 
 /// A test driver that runs a topology in a unit test without a broker (KIP-247).
 ///

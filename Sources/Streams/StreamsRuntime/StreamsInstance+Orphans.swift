@@ -1,4 +1,4 @@
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import Ports
 internal import StreamsCore

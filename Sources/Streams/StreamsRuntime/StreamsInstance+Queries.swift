@@ -1,10 +1,9 @@
 internal import Bytes
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import Ports
 internal import Serialization
 package import StreamsCore
-internal import StreamsState
 
 extension StreamsInstance {
     /// Runs `read` on the thread that has the task, or on any thread for a global store. `then` runs exactly once, on

@@ -1,5 +1,3 @@
-internal import ToolIO
-
 extension Tool {
     /// Parses the tool's arguments, runs the tool and prints any failure. Returns the exit code.
     package static func execute(_ words: [String], on host: ToolContext) async -> Int32 {

@@ -1,5 +1,3 @@
-internal import ToolIO
-
 /// A command-line tool. It declares its flags and prints its results in the format of Kafka's equivalent tool.
 package protocol Tool: Sendable {
     /// Kafka's script name without `kafka-` and `.sh`.

@@ -1,9 +1,8 @@
 internal import ConnectMirror
-internal import ConnectPlugins
-internal import ConnectRuntime
+internal import ConnectWorker
+internal import MartletConnect
 internal import NodeTools
 internal import Platform
-internal import ToolIO
 internal import ToolKit
 
 /// The `connect-standalone` tool.

@@ -1,4 +1,4 @@
-internal import Client
+internal import ClientRuntime
 internal import ClientSetup
 internal import Configuration
 internal import HTTPServer
@@ -7,7 +7,6 @@ internal import Platform
 internal import SASL
 internal import Telemetry
 internal import TextFormats
-internal import ToolIO
 internal import ToolKit
 internal import WebConsole
 

@@ -1,4 +1,3 @@
-internal import ToolIO
 internal import ToolKit
 
 /// The `martlet reference` tool, which generates completions, manual pages and script names from the tool declarations,

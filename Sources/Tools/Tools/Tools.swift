@@ -1,12 +1,8 @@
 internal import AdminTools
 internal import ClientTools
-internal import ConnectTools
-internal import GroupTools
 internal import NodeTools
 internal import Platform
-internal import SchemaTools
 internal import StorageTools
-internal import ToolIO
 public import ToolKit
 
 /// The registry and dispatcher of all tools. A tool runs as `martlet topics …`, or as `kafka-topics.sh …` through a

@@ -5,7 +5,7 @@ import Testing
 import Wire
 import WireMessages
 
-@testable import ClientAdmin
+@testable import ClientRuntime
 
 @Suite("Retries after an unknown outcome")
 struct UnknownOutcomeTests {

@@ -4,7 +4,7 @@ import Records
 import TestSupport
 import Testing
 
-@testable import Client
+@testable import ClientRuntime
 
 @Suite("Unread record buffer")
 struct UnreadRecordsTests {

@@ -1,8 +1,7 @@
-import ClusterHistory
 import Model
+import Telemetry
 import Testing
 
-@testable import ConsoleData
 @testable import WebConsole
 
 @Suite("Web console: limits and algorithms")

@@ -2,11 +2,10 @@ import Bytes
 import Model
 import Records
 import SchemaFormats
-import SchemaModel
 import Testing
 import TextFormats
 
-@testable import ConsoleData
+@testable import WebConsole
 
 struct FieldFilterTests {
     private static let order = """

@@ -1,8 +1,8 @@
 import Bytes
-import ClusterHistory
-import HTTPRouting
+import HTTP
 import Model
 import Ports
+import Telemetry
 import Testing
 import TextFormats
 

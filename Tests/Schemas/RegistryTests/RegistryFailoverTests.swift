@@ -1,5 +1,5 @@
-import RegistrySimulation
 import Testing
+import simulate
 
 @Suite("Schema registry under failures")
 struct RegistryFailoverTests {

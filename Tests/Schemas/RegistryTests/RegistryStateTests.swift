@@ -1,5 +1,5 @@
 import Bytes
-import HTTPRouting
+import HTTP
 import Model
 import Synchronization
 import Testing

@@ -1,11 +1,8 @@
-import Avro
 import ConnectAPI
-import Protobuf
 import SchemaFormats
-import SchemaModel
 import Testing
 
-@testable import ConnectSchemas
+@testable import ConnectFormats
 @testable import RegistryClient
 
 /// A schema and a small payload that would expand to a huge Connect value.

@@ -1,6 +1,5 @@
 import Bytes
 import SchemaFormats
-import SchemaModel
 import Testing
 
 /// A row of a test table: a schema that exceeds a limit, and a part of the expected error message.

@@ -1,5 +1,4 @@
 import SchemaFormats
-import SchemaModel
 import Testing
 
 /// A run of combining marks. Comparing or hashing it as a `String` takes quadratic time.

@@ -15,7 +15,6 @@
 import Bytes
 import Platform
 import SchemaFormats
-import SchemaModel
 import TextFormats
 
 /// Parses schemas, and keeps the most recent ones because consecutive requests usually repeat them.

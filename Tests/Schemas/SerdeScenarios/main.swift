@@ -13,13 +13,12 @@
 //                  "properties": {…}}
 //     converter   {"class": "AvroConverter", "properties": {…}}
 
-import Avro
 import Bytes
 import ConnectAPI
-import ConnectConverters
-import ConnectSchemas
+import ConnectFormats
 import MartletSchemas
 import Platform
+import SchemaFormats
 import TextFormats
 
 extension JSONValue {

@@ -1,7 +1,6 @@
 import Bytes
 import Model
 import Ports
-import Security
 import Testing
 import Wire
 import WireMessages

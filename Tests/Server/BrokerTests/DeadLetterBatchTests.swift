@@ -5,7 +5,7 @@ import Shares
 import TestSupport
 import Testing
 
-@testable import ShareDelivery
+@testable import Coordinators
 
 @Suite("Dead-letter batches")
 struct DeadLetterBatchTests {

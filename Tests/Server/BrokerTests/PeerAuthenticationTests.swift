@@ -3,7 +3,6 @@ import Configuration
 import Model
 import Ports
 import SASL
-import Security
 import Telemetry
 import Testing
 import Wire

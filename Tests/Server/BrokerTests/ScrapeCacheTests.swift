@@ -3,7 +3,7 @@ import Model
 import Telemetry
 import Testing
 
-@testable import NodeMetrics
+@testable import Broker
 
 @Suite("The cache of the metrics page")
 struct ScrapeCacheTests {

@@ -7,8 +7,8 @@ import Testing
 import Wire
 import WireMessages
 
+@testable import Coordinators
 @testable import Replicas
-@testable import ShareDelivery
 
 @Suite("ShareFetchResponseRenderer")
 struct ShareFetchResponseRendererTests {

@@ -4,10 +4,10 @@ import Shares
 import TestSupport
 import Testing
 
+@testable import Coordinators
 @testable import LogManager
 @testable import RequestDispatch
 @testable import ServerCore
-@testable import ShareDelivery
 
 @Suite("Delayed share fetches of a partition")
 struct ShareFetchWaitersTests {

@@ -1,6 +1,5 @@
 import Model
 import Ports
-import ShareState
 import Shares
 import TestSupport
 import Testing

@@ -1,4 +1,4 @@
-import Client
+import ClientRuntime
 import Metadata
 import Model
 import Ports

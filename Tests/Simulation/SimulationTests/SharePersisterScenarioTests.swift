@@ -11,7 +11,6 @@ import WireMessages
 @testable import Coordinators
 @testable import RequestDispatch
 @testable import ServerCore
-@testable import ShareDelivery
 @testable import Simulation
 
 @Suite("Share state persister")

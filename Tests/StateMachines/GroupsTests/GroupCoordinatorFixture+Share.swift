@@ -1,4 +1,3 @@
-import Coordination
 import Model
 
 @testable import Groups

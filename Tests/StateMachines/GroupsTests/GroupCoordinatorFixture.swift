@@ -1,5 +1,4 @@
 import Bytes
-import Coordination
 import InternalRecords
 import Metadata
 import Model

@@ -1,4 +1,3 @@
-import Coordination
 import Metadata
 import Model
 import Testing

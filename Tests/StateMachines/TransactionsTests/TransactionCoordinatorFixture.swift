@@ -1,4 +1,3 @@
-import Coordination
 import InternalRecords
 import Model
 

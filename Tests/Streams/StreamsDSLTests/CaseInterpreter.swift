@@ -1,7 +1,6 @@
 import Serialization
 import StreamsCore
 import StreamsDSL
-import StreamsState
 
 /// An interpreter that translates the operators of a test case into DSL calls.
 struct CaseInterpreter {

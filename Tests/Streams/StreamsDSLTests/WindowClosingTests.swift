@@ -2,7 +2,6 @@ import MartletStreamsTesting
 import Serialization
 import StreamsCore
 import StreamsDSL
-import StreamsState
 import Testing
 
 @Suite struct WindowClosingTests {

@@ -1,7 +1,7 @@
 import Glibc
+import MartletStreams
 import Model
-import StreamsRocksDB
-import StreamsState
+import StreamsCore
 import Synchronization
 import Testing
 

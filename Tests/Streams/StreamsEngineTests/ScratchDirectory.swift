@@ -1,6 +1,6 @@
 import Glibc
-import StreamsRocksDB
-import StreamsState
+import MartletStreams
+import StreamsCore
 import Testing
 
 /// A temporary directory that is removed with this object.

@@ -1,5 +1,5 @@
 import Serialization
-import StreamsState
+import StreamsCore
 
 /// One store in an active task, with its changelog.
 final class StoreFixture<Store>: ChangelogWriter {

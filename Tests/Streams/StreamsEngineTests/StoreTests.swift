@@ -1,6 +1,6 @@
 import Model
 import Serialization
-import StreamsState
+import StreamsCore
 import Testing
 
 @Suite("State stores")

@@ -1,7 +1,6 @@
 import MartletStreamsTesting
 import Serialization
 import StreamsCore
-import StreamsState
 import Testing
 
 @Suite("Stream tasks")

@@ -1,4 +1,4 @@
-import Client
+import ClientRuntime
 import Model
 import StreamsCore
 import StreamsRuntime

@@ -3,7 +3,6 @@ import Serialization
 import StreamsCore
 import StreamsDSL
 import StreamsRuntime
-import StreamsState
 import Testing
 
 struct TopologySimulationTests {

@@ -1,4 +1,4 @@
-import Client
+import ClientRuntime
 import Configuration
 import Model
 import TestSupport
@@ -7,7 +7,6 @@ import TextFormats
 
 @testable import AdminTools
 @testable import NodeTools
-@testable import ToolIO
 @testable import ToolKit
 @testable import Tools
 

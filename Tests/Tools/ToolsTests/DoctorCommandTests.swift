@@ -4,9 +4,8 @@ import TestSupport
 import Testing
 import TextFormats
 
-@testable import Client
-@testable import ClientAdmin
 @testable import ClientCore
+@testable import ClientRuntime
 @testable import Diagnostics
 @testable import NodeTools
 @testable import ToolKit

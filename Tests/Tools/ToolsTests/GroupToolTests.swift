@@ -6,12 +6,10 @@ import Testing
 import TextFormats
 import Wire
 
-@testable import Client
-@testable import ClientAdmin
+@testable import AdminTools
 @testable import ClientCore
+@testable import ClientRuntime
 @testable import ClientTools
-@testable import GroupTools
-@testable import ToolIO
 @testable import ToolKit
 
 @Suite("Consumer group tools")

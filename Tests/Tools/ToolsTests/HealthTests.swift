@@ -2,9 +2,8 @@ import Model
 import TestSupport
 import Testing
 
-@testable import Client
-@testable import ClientAdmin
 @testable import ClientCore
+@testable import ClientRuntime
 @testable import ClientTools
 @testable import Diagnostics
 @testable import NodeTools

@@ -3,9 +3,8 @@ import TestSupport
 import Testing
 
 @testable import AdminTools
-@testable import Client
-@testable import ClientAdmin
 @testable import ClientCore
+@testable import ClientRuntime
 @testable import ToolKit
 
 @Suite("The log-dirs tool")

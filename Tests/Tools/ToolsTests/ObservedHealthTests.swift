@@ -3,9 +3,8 @@ import TestSupport
 import Testing
 import WireMessages
 
-@testable import Client
-@testable import ClientAdmin
 @testable import ClientCore
+@testable import ClientRuntime
 @testable import Diagnostics
 @testable import NodeTools
 

@@ -1,12 +1,10 @@
 import Bytes
-import Client
-import ClientAdmin
+import ClientRuntime
 import Model
 import Testing
 
 @testable import AdminTools
 @testable import ClientTools
-@testable import ToolIO
 @testable import ToolKit
 
 @Suite("Client quotas in the configs tool")

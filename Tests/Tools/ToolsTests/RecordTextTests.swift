@@ -6,11 +6,9 @@ import TestSupport
 import Testing
 import Wire
 
-@testable import Client
-@testable import ClientAdmin
 @testable import ClientCore
+@testable import ClientRuntime
 @testable import ClientTools
-@testable import ToolIO
 @testable import ToolKit
 
 @Suite("Formatting of coordinator records")

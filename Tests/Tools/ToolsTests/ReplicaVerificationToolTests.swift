@@ -4,12 +4,11 @@ import Records
 import TestSupport
 import Testing
 
-@testable import Client
-@testable import ClientAdmin
 @testable import ClientCore
+@testable import ClientRuntime
 @testable import ClientTools
 @testable import Diagnostics
-@testable import ToolIO
+@testable import ToolKit
 
 @Suite("Replica comparison")
 struct ReplicaComparisonTests {

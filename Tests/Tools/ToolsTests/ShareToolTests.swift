@@ -6,12 +6,10 @@ import TestSupport
 import Testing
 import TextFormats
 
-@testable import Client
-@testable import ClientAdmin
+@testable import AdminTools
 @testable import ClientCore
+@testable import ClientRuntime
 @testable import ClientTools
-@testable import GroupTools
-@testable import ToolIO
 @testable import ToolKit
 
 @Suite("Share group tools")

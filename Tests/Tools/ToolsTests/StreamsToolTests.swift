@@ -2,10 +2,9 @@ import Model
 import TestSupport
 import Testing
 
-@testable import Client
-@testable import ClientAdmin
+@testable import AdminTools
 @testable import ClientCore
-@testable import GroupTools
+@testable import ClientRuntime
 @testable import ToolKit
 @testable import Tools
 

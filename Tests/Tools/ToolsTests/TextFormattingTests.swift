@@ -2,7 +2,7 @@ import Model
 import Testing
 
 @testable import ClientTools
-@testable import ToolIO
+@testable import ToolKit
 
 @Suite("Output formatting")
 struct FormatTests {

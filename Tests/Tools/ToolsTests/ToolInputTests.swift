@@ -1,6 +1,5 @@
 import Bytes
-import Client
-import ClientAdmin
+import ClientRuntime
 import Model
 import Records
 import Testing

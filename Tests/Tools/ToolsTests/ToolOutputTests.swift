@@ -6,9 +6,8 @@ import Testing
 import Wire
 
 @testable import AdminTools
-@testable import Client
-@testable import ClientAdmin
 @testable import ClientCore
+@testable import ClientRuntime
 @testable import ClientTools
 @testable import ToolKit
 

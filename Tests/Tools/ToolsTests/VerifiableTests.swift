@@ -4,9 +4,8 @@ import Records
 import TestSupport
 import Testing
 
-@testable import Client
-@testable import ClientAdmin
 @testable import ClientCore
+@testable import ClientRuntime
 @testable import ClientTools
 @testable import ToolKit
 

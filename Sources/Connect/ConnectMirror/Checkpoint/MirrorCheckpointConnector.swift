@@ -1,8 +1,7 @@
 internal import Bytes
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import ConnectAPI
-internal import ConnectRuntime
+internal import ConnectWorker
 internal import Model
 
 /// The connector that translates the offsets of consumer groups to the target cluster (KIP-382, KIP-545).

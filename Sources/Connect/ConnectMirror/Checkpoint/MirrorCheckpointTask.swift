@@ -1,7 +1,6 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import ConnectAPI
-internal import ConnectRuntime
+internal import ConnectWorker
 internal import InternalRecords
 internal import Model
 

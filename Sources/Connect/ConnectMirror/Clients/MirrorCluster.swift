@@ -1,8 +1,7 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import ClientSetup
 internal import ConnectAPI
-internal import ConnectRuntime
+internal import ConnectWorker
 internal import Model
 internal import TextFormats
 

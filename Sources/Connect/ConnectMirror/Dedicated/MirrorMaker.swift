@@ -1,5 +1,5 @@
 public import ConnectAPI
-internal import ConnectRuntime
+internal import ConnectWorker
 
 /// The entry point of a dedicated MirrorMaker process, which runs one Connect worker for each replication flow.
 public enum MirrorMaker {

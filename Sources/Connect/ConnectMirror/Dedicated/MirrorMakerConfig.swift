@@ -1,5 +1,5 @@
 internal import ConnectAPI
-internal import ConnectRuntime
+internal import ConnectWorker
 
 /// The properties file of a dedicated MirrorMaker, from which the settings of each flow's worker and connectors derive.
 /// Kafka's class has the same name. The derivation follows Kafka's, so that both use the same group and topics.

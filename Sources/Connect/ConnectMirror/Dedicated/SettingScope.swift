@@ -1,6 +1,6 @@
 internal import Configuration
 internal import ConnectAPI
-internal import ConnectRuntime
+internal import ConnectWorker
 internal import TextFormats
 
 /// The settings that have an effect at one level of `mm2.properties`: at the top, after a cluster's alias, or after the

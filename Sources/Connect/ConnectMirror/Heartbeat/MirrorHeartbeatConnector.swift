@@ -1,5 +1,5 @@
 internal import ConnectAPI
-internal import ConnectRuntime
+internal import ConnectWorker
 internal import InternalRecords
 internal import Model
 

@@ -1,4 +1,4 @@
-internal import ConnectRuntime
+internal import ConnectWorker
 
 /// The metrics of the connectors. Their names are those that Prometheus exporters derive from Kafka's MBeans.
 extension PluginMetric.Family {

@@ -1,6 +1,6 @@
-internal import Client
+internal import ClientRuntime
 internal import ConnectAPI
-internal import ConnectRuntime
+internal import ConnectWorker
 internal import Model
 
 /// The connector that copies topics to another cluster, with their partitions, settings and ACLs (KIP-382).

@@ -1,5 +1,4 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import ConnectAPI
 internal import Model
 
@@ -8,7 +7,7 @@ internal import Model
 /// Each method returns false if a cluster rejected the work for some topic. It logs the cause and continues with the
 /// other topics.
 final class TopicSynchronizer {
-    private typealias Entry = ClientAdmin.ConfigEntry
+    private typealias Entry = ClientRuntime::ConfigEntry
 
     private static let aclsPerRequest = 500
 

@@ -1,5 +1,4 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 
 /// The offsets of some partitions, and the state of a group, at one moment. All offsets are non-negative.

@@ -1,6 +1,4 @@
-public import Client
-public import ClientAdmin
-internal import Coordination
+public import ClientRuntime
 internal import Model
 internal import TextFormats
 

@@ -1,5 +1,4 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 
 /// The checks of a group's rebalances and lag.

@@ -1,5 +1,4 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 
 /// The pure functions from `Evidence` to findings. They extend the checks of `martlet doctor` with measured progress.

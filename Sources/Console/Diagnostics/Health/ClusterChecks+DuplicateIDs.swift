@@ -1,5 +1,4 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 
 extension ClusterChecks {

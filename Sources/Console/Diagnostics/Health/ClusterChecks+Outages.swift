@@ -1,5 +1,4 @@
-package import Client
-internal import ClientAdmin
+package import ClientRuntime
 package import Model
 
 /// The health checks for outages that block clients. Every tool reports these outages through the `HealthMonitor`.

@@ -1,5 +1,4 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 
 /// The checks of partition health. Findings are grouped by root cause rather than reported per partition.

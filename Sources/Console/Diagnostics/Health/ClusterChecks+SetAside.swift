@@ -1,5 +1,4 @@
-package import Client
-package import ClientAdmin
+package import ClientRuntime
 package import Model
 
 /// One broker's response to the query for its set-aside records.

@@ -1,5 +1,4 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 
 /// The health checks of a running cluster. Each check is a pure function from `ClusterSnapshot` to findings.

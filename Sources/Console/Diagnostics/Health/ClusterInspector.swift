@@ -1,5 +1,4 @@
-package import Client
-package import ClientAdmin
+package import ClientRuntime
 package import Model
 
 /// Collects the `ClusterSnapshot` that `martlet doctor` checks. If a request fails, the snapshot omits its data or

@@ -1,5 +1,4 @@
-package import Client
-package import ClientAdmin
+package import ClientRuntime
 internal import Model
 internal import Platform
 

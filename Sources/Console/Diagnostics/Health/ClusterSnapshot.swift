@@ -1,5 +1,4 @@
-package import Client
-package import ClientAdmin
+package import ClientRuntime
 package import Model
 internal import WireMessages
 

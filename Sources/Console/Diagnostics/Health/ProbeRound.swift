@@ -1,5 +1,4 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 
 /// The responses of one round of a `ClusterProbe`, and their interpretation. This type performs no I/O.

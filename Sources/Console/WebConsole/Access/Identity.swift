@@ -1,11 +1,9 @@
 internal import Bytes
-internal import Client
-internal import ClientAdmin
-internal import ClusterHistory
-internal import ConsoleData
+internal import ClientRuntime
 internal import Diagnostics
 internal import Model
 internal import SASL
+internal import Telemetry
 
 /// The clients and caches that belong to one set of credentials. Only sessions with equal credentials share them.
 final class Identity: Sendable {

@@ -1,7 +1,5 @@
-internal import Client
-internal import ClientAdmin
-internal import ConsoleData
-internal import HTTPAccess
+internal import ClientRuntime
+internal import HTTP
 internal import Model
 internal import Platform
 internal import Ports

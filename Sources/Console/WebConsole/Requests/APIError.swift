@@ -1,6 +1,5 @@
-internal import Client
-internal import HTTPAccess
-internal import HTTPRouting
+internal import ClientRuntime
+internal import HTTP
 internal import Model
 internal import Ports
 

@@ -1,7 +1,5 @@
 internal import Balancing
-internal import Client
-internal import ClientAdmin
-internal import ConsoleData
+internal import ClientRuntime
 internal import Model
 internal import TextFormats
 internal import Wire

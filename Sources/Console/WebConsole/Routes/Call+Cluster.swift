@@ -1,11 +1,9 @@
-internal import Client
-internal import ClientAdmin
-internal import ClusterHistory
-internal import ConsoleData
+internal import ClientRuntime
 internal import Diagnostics
-internal import HTTPRouting
+internal import HTTP
 internal import Model
 internal import Platform
+internal import Telemetry
 internal import TextFormats
 internal import Wire
 internal import WireMessages

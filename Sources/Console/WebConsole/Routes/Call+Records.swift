@@ -1,8 +1,6 @@
 internal import Bytes
-internal import Client
-internal import ClientAdmin
-internal import ConsoleData
-internal import HTTPRouting
+internal import ClientRuntime
+internal import HTTP
 internal import Model
 internal import Platform
 internal import Ports

@@ -1,9 +1,7 @@
-internal import Client
-internal import ClientAdmin
-internal import ConsoleData
+internal import ClientRuntime
 internal import Model
 internal import RegistryClient
-internal import SchemaModel
+internal import SchemaFormats
 internal import TextFormats
 internal import WireMessages
 

@@ -1,7 +1,6 @@
-internal import ConsoleData
 internal import Model
 internal import RegistryClient
-internal import SchemaModel
+internal import SchemaFormats
 internal import TextFormats
 
 /// The routes about the schema registry.

@@ -1,7 +1,5 @@
 internal import Bytes
-internal import Client
-internal import ClientAdmin
-internal import ConsoleData
+internal import ClientRuntime
 internal import Model
 internal import Ports
 internal import TextFormats

@@ -1,4 +1,3 @@
-internal import ConsoleData
 internal import Diagnostics
 internal import TextFormats
 

@@ -1,6 +1,4 @@
-internal import Client
-internal import ClientAdmin
-internal import ConsoleData
+internal import ClientRuntime
 internal import Model
 internal import TextFormats
 

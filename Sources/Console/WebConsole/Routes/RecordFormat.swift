@@ -1,5 +1,4 @@
 internal import Bytes
-internal import ConsoleData
 internal import Model
 internal import Records
 internal import TextFormats

@@ -1,6 +1,5 @@
-internal import ClientAdmin
-internal import ConsoleData
-internal import HTTPRouting
+internal import ClientRuntime
+internal import HTTP
 internal import Model
 internal import Ports
 internal import TextFormats

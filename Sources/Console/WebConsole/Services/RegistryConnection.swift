@@ -1,11 +1,9 @@
 internal import Bytes
-internal import ConsoleData
 internal import Model
 internal import Platform
 internal import Records
 internal import RegistryClient
 internal import SchemaFormats
-internal import SchemaModel
 internal import TextFormats
 
 /// One identity's client of the schema registry. The client blocks, so its calls run on worker threads.

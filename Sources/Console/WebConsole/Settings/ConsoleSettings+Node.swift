@@ -1,8 +1,8 @@
-internal import Client
-public import ClusterHistory
+internal import ClientRuntime
 public import Configuration
-internal import HTTPAccess
+internal import HTTP
 public import Model
+public import Telemetry
 
 extension ConsoleSettings {
     /// Reads the `console.*` settings of a node. Returns nil if the node serves no console.

@@ -1,8 +1,8 @@
-public import Client
-internal import ClusterHistory
+public import ClientRuntime
 internal import Configuration
-internal import HTTPAccess
+internal import HTTP
 public import Model
+internal import Telemetry
 
 /// The settings of a web console.
 public struct ConsoleSettings: Sendable {

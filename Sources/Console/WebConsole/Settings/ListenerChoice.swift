@@ -1,4 +1,4 @@
-internal import Client
+internal import ClientRuntime
 internal import Configuration
 internal import Model
 

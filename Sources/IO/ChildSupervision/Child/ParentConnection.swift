@@ -1,4 +1,3 @@
-public import ClusterHistory
 internal import Model
 internal import Networking
 public import Platform

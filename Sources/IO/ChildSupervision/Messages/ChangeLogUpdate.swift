@@ -1,6 +1,6 @@
 internal import Bytes
-public import ClusterHistory
 internal import Model
+public import Telemetry
 
 /// The part of a node's `ClusterChangeLog` that the child process has not yet copied. The console shows these changes
 /// as its timeline.

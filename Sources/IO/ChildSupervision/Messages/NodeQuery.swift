@@ -1,5 +1,5 @@
 internal import Bytes
-public import HTTPRouting
+public import HTTP
 public import Model
 internal import Ports
 

@@ -1,4 +1,4 @@
-public import HTTPRouting
+public import HTTP
 public import HTTPServer
 public import Model
 public import Networking

@@ -1,5 +1,4 @@
-internal import Avro
-internal import SchemaModel
+internal import SchemaFormats
 
 /// The conversion between a `Datum` and a value of an Avro schema.
 struct AvroMapping {

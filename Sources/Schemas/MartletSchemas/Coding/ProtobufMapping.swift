@@ -1,4 +1,4 @@
-internal import Protobuf
+internal import SchemaFormats
 
 /// The conversion between a `Datum` and a Protobuf message. A property may have a field's name or its JSON name.
 struct ProtobufMapping {

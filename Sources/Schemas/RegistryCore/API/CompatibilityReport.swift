@@ -1,6 +1,5 @@
 internal import Model
 internal import SchemaFormats
-internal import SchemaModel
 internal import TextFormats
 
 /// The result of checking a new schema against the versions of a subject.

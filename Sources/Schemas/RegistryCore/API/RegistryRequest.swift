@@ -1,5 +1,5 @@
 internal import Bytes
-public import HTTPRouting
+public import HTTP
 internal import Model
 internal import TextFormats
 

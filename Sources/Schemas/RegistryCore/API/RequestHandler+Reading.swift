@@ -1,4 +1,4 @@
-internal import HTTPRouting
+internal import HTTP
 internal import Model
 internal import SchemaFormats
 internal import TextFormats

@@ -1,8 +1,7 @@
 internal import Bytes
-internal import HTTPRouting
+internal import HTTP
 internal import Model
 internal import SchemaFormats
-internal import SchemaModel
 internal import TextFormats
 
 /// The schema in a request, parsed and in the form in which the registry would store it.

@@ -1,5 +1,5 @@
 internal import Model
-internal import SchemaModel
+internal import SchemaFormats
 internal import TextFormats
 
 extension RequestHandler {

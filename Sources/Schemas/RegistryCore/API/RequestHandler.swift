@@ -1,5 +1,5 @@
 public import Model
-internal import SchemaModel
+internal import SchemaFormats
 internal import TextFormats
 
 /// The settings that affect responses. Names in brackets are the corresponding properties.

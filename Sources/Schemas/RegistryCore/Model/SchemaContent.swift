@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Cryptography
 internal import Model
-internal import SchemaModel
+internal import SchemaFormats
 internal import TextFormats
 
 /// Everything that a schema ID stands for. Within a context, equal contents have the same ID.

@@ -1,4 +1,4 @@
-internal import SchemaModel
+internal import SchemaFormats
 internal import TextFormats
 
 /// The versions that a new schema must be compatible with, and the direction.

@@ -1,6 +1,5 @@
 internal import Model
 internal import SchemaFormats
-internal import SchemaModel
 internal import Synchronization
 
 extension SchemaStore {

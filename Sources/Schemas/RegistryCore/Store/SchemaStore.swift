@@ -1,5 +1,5 @@
 internal import Model
-internal import SchemaModel
+internal import SchemaFormats
 internal import Synchronization
 
 /// A registered schema. All versions with its ID share one instance.

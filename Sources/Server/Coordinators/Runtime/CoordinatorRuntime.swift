@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Coordination
 internal import Model
 internal import Ports
 internal import Replicas

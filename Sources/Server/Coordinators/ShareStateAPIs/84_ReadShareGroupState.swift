@@ -1,6 +1,5 @@
-package import Coordination
 package import Model
-package import ShareState
+package import Shares
 package import WireMessages
 
 /// Handles ReadShareGroupState (v0), with which a partition leader loads the state of a share partition and fences the

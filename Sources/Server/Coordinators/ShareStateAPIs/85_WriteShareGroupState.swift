@@ -1,6 +1,5 @@
-package import Coordination
 package import Model
-package import ShareState
+package import Shares
 package import WireMessages
 
 /// Handles WriteShareGroupState (v0 and v1), with which a partition leader persists the delivery state of a share

@@ -1,6 +1,5 @@
-package import Coordination
 package import Model
-package import ShareState
+package import Shares
 package import WireMessages
 
 /// Handles DeleteShareGroupState (v0), which a group coordinator sends when a share group or some of its offsets are

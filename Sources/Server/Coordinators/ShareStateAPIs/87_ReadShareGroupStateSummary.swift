@@ -1,6 +1,5 @@
-package import Coordination
 package import Model
-package import ShareState
+package import Shares
 package import WireMessages
 
 /// Handles ReadShareGroupStateSummary (v0 and v1), which returns the start offsets of share partitions for

@@ -1,6 +1,5 @@
-package import Coordination
 package import Model
-package import ShareState
+package import Shares
 package import Wire
 
 /// The common interface of the five share state requests (KIP-932). Each lists one group's partitions by topic and

@@ -1,4 +1,3 @@
-internal import Coordination
 internal import Coordinators
 internal import Groups
 internal import Model

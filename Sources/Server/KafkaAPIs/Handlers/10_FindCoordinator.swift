@@ -6,7 +6,7 @@ internal import Ports
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
-internal import ShareState
+internal import Shares
 internal import WireMessages
 
 /// The handler for FindCoordinator (v0 to v6), which returns the coordinator of a group, transactional ID or share

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Model
 internal import RequestDispatch
 internal import RequestPipeline
-internal import Security
+internal import ServerCore
 internal import Wire
 internal import WireMessages
 

@@ -4,7 +4,6 @@ internal import Metadata
 internal import Model
 internal import RequestDispatch
 internal import RequestPipeline
-internal import Security
 internal import ServerCore
 internal import Wire
 internal import WireMessages

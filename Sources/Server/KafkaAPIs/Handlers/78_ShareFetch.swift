@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Coordinators
 internal import Metadata
 internal import Model
 internal import Ports
@@ -6,7 +7,6 @@ internal import Replicas
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
-internal import ShareDelivery
 internal import Shares
 internal import Wire
 internal import WireMessages

@@ -1,10 +1,10 @@
 internal import Bytes
+internal import Coordinators
 internal import Model
 internal import Replicas
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
-internal import ShareDelivery
 internal import Shares
 internal import Wire
 internal import WireMessages

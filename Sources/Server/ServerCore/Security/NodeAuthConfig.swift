@@ -2,7 +2,6 @@ internal import Configuration
 internal import Model
 internal import Ports
 internal import SASL
-public import Security
 internal import Telemetry
 
 /// The SASL configuration of this node for inbound and outbound connections, by listener name.

@@ -1,7 +1,6 @@
 public import Configuration
 public import Model
 public import Ports
-internal import Security
 public import Telemetry
 internal import WireMessages
 

@@ -1,6 +1,5 @@
 public import Configuration
 public import Model
-public import Security
 public import Wire
 
 /// The authorization checks for the client of one request.

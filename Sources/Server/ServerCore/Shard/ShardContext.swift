@@ -2,7 +2,6 @@ public import Configuration
 public import Metadata
 public import Model
 public import Ports
-public import Security
 internal import Telemetry
 
 /// The state that all components of one event loop share: the loop, the node, and the current metadata and settings.

@@ -1,4 +1,4 @@
-internal import Client
+internal import ClientRuntime
 
 /// A producer's configuration, which determines its delivery guarantee.
 public enum ProducerKind: String, CaseIterable, Sendable {

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Client
+internal import ClientRuntime
 public import Model
 internal import Ports
 

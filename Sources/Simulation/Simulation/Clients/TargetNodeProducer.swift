@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Client
+internal import ClientRuntime
 internal import Compression
 internal import Metadata
 internal import Model

@@ -1,4 +1,4 @@
-public import Client
+public import ClientRuntime
 internal import Model
 internal import Ports
 internal import SimulatedIO

@@ -1,4 +1,3 @@
-internal import Coordination
 internal import Model
 
 /// JoinGroup handling.

@@ -1,4 +1,3 @@
-internal import Coordination
 internal import Model
 
 /// Heartbeats, session timeouts and LeaveGroup handling.

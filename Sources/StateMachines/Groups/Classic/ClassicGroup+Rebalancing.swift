@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Coordination
 internal import InternalRecords
 internal import Model
 

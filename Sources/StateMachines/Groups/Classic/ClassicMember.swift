@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Coordination
 internal import Model
 
 /// A member of a classic group.

@@ -1,5 +1,4 @@
 public import Bytes
-public import Coordination
 public import InternalRecords
 public import Model
 

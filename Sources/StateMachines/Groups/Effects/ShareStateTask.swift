@@ -1,4 +1,3 @@
-internal import Coordination
 public import Model
 
 /// A request to the share coordinators to initialize or delete a group's share state. The driver sends it and reports

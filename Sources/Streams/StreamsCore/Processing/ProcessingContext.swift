@@ -1,6 +1,5 @@
 internal import Model
 internal import Serialization
-public import StreamsState
 
 /// The interface between a processor and its task, apart from forwarding. Times are in milliseconds since the Unix
 /// epoch. A context may be used only from the callbacks of its task.

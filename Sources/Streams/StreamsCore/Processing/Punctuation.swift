@@ -1,5 +1,3 @@
-internal import StreamsState
-
 /// The kind of time that triggers a punctuation.
 public enum PunctuationType: Hashable, Sendable {
     /// The largest timestamp that the task has processed.

@@ -1,5 +1,4 @@
 internal import Serialization
-internal import StreamsState
 
 /// The deserializer of one input partition, which holds the partition's next record in deserialized form.
 ///

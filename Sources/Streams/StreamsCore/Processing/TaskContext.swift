@@ -1,5 +1,4 @@
 internal import Serialization
-internal import StreamsState
 
 /// The report of a dropped record.
 package struct DroppedRecord: Sendable {

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import StreamsState
 
 /// The metadata of a committed input offset (Kafka's `TopicPartitionMetadata`).
 package struct CommitMetadata: Hashable, Sendable {

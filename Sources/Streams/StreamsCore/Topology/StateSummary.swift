@@ -1,5 +1,3 @@
-internal import StreamsState
-
 /// The names of a topology's stores and repartition topics, which identify its persistent state.
 ///
 /// Generated names contain the position of their operator, so adding an operator can rename every later store. The new

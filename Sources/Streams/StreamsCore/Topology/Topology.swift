@@ -1,6 +1,5 @@
 internal import Patterns
 public import Serialization
-public import StreamsState
 
 /// A graph of sources, processors and sinks, with the stores that the processors use.
 ///

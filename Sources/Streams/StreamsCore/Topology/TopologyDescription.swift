@@ -1,5 +1,3 @@
-internal import StreamsState
-
 /// The structure of a topology. It prints in the format of Kafka's `Topology.describe()`.
 public struct TopologyDescription: Hashable, Sendable, CustomStringConvertible {
     /// The description of one source, processor or sink.

@@ -1,6 +1,5 @@
 import Serialization
-import StreamsCore
-public import StreamsState
+public import StreamsCore
 
 extension KGroupedStream {
     /// Starts an aggregation of several streams into one table and one store (KIP-150).

@@ -1,6 +1,5 @@
 public import Serialization
-import StreamsCore
-public import StreamsState
+public import StreamsCore
 
 extension KStream {
     /// Groups the records by their key. If the key may have changed, an aggregation first repartitions the stream

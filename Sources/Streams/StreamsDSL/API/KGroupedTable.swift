@@ -1,6 +1,5 @@
 public import Serialization
 import StreamsCore
-import StreamsState
 
 extension KTable {
     /// Groups the rows by a new key, through a repartition topic. `select` returns a row's group and the value to

@@ -1,7 +1,6 @@
 import Model
 public import Serialization
 import StreamsCore
-import StreamsState
 
 // All joins drop tombstones. Inner joins also drop records without a key, whereas left and outer joins emit them
 // without a match (KIP-962). A joiner that returns nil produces a tombstone.

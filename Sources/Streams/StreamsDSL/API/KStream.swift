@@ -1,6 +1,5 @@
 public import Serialization
 public import StreamsCore
-public import StreamsState
 
 /// An unbounded sequence of independent records.
 ///

@@ -1,6 +1,5 @@
 import Serialization
 import StreamsCore
-import StreamsState
 
 extension KTable {
     /// Joins each row with the row of `other` that `foreignKey` selects (KIP-213). A row without a match has no

@@ -1,5 +1,4 @@
 import StreamsCore
-import StreamsState
 
 // The result of a join has the later timestamp of its two rows. Out-of-order updates of a versioned table do not
 // change the result (KIP-914).

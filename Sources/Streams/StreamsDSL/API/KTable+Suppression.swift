@@ -1,6 +1,5 @@
 import Model
-import StreamsCore
-public import StreamsState
+public import StreamsCore
 
 extension KTable {
     /// Limits the rate of updates (KIP-328). The first update of a key starts a timer in stream time, and only the

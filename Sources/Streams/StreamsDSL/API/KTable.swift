@@ -1,6 +1,5 @@
 import Serialization
 public import StreamsCore
-public import StreamsState
 
 /// A table that changes over time. Each update replaces or deletes the row of one key.
 ///

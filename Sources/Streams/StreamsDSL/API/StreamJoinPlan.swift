@@ -1,6 +1,5 @@
 import Serialization
 import StreamsCore
-import StreamsState
 
 /// The names and stores of a stream-stream join (Kafka's `KStreamImplJoin`).
 struct StreamJoinPlan<Key, Left, Right> {

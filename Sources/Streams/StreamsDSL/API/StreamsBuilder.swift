@@ -1,6 +1,5 @@
 public import Serialization
 public import StreamsCore
-public import StreamsState
 
 /// The entry point of the DSL. It collects operators and turns them into a `Topology`.
 ///

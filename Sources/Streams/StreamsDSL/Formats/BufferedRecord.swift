@@ -1,5 +1,5 @@
 import Serialization
-import StreamsState
+import StreamsCore
 
 /// An entry of a suppression buffer or of the grace buffer of a join (Kafka's `BufferValue`, version 3).
 ///

@@ -1,5 +1,5 @@
 import Serialization
-import StreamsState
+import StreamsCore
 
 /// A request from a row of the left table of a foreign-key join to the task that owns its foreign key (KIP-213).
 ///

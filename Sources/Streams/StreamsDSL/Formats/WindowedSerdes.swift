@@ -1,7 +1,6 @@
 import Model
 public import Serialization
-import StreamsCore
-public import StreamsState
+public import StreamsCore
 
 extension Serde {
     /// Returns the serde of time-windowed keys: the key, then the window's start. `size` restores the window's end.

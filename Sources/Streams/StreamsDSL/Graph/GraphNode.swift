@@ -1,5 +1,4 @@
 import StreamsCore
-import StreamsState
 
 /// One operator of the logical graph. The optimizer can rearrange operators before they are written to a topology.
 final class GraphNode {

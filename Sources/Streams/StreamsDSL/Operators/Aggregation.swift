@@ -1,7 +1,6 @@
 import Model
 import Serialization
 import StreamsCore
-import StreamsState
 
 /// The functions of a count, a reduction or an aggregation of a stream.
 struct Aggregator<Key, Value, Aggregate>: Sendable {

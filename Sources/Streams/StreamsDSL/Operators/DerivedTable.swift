@@ -1,5 +1,4 @@
 import StreamsCore
-import StreamsState
 
 /// A table whose rows are a function of the rows of another table (Kafka's `KTableFilter`, `KTableMapValues` and
 /// `KTableTransformValues`).

@@ -1,6 +1,5 @@
 import Serialization
 import StreamsCore
-import StreamsState
 
 /// The processors of a foreign-key join (KIP-213).
 ///

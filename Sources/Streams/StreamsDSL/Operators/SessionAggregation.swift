@@ -1,6 +1,5 @@
 import Serialization
 import StreamsCore
-import StreamsState
 
 /// An aggregation in sessions.
 struct SessionAggregation<Key>: AggregationKind {

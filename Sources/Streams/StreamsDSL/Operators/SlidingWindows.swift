@@ -1,5 +1,4 @@
 import StreamsCore
-import StreamsState
 
 // The algorithm of KIP-450. A record at time t has a left window that ends at t, and a right window that starts at t +
 // 1 and exists only if it contains a record. A stored window has the timestamp of its latest record. Windows are

@@ -1,6 +1,5 @@
 import Serialization
 import StreamsCore
-import StreamsState
 
 /// The type of a join, which determines the sides whose unmatched records appear in the result.
 enum JoinType: Sendable {

@@ -1,6 +1,5 @@
 import Serialization
 import StreamsCore
-import StreamsState
 
 /// The settings of a join of a stream with a table or a global table (Kafka's `KStreamKTableJoinProcessor`).
 struct StreamTableJoin<Key, Value, TableKey, TableValue, Result>: Sendable {

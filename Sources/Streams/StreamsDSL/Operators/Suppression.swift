@@ -1,6 +1,5 @@
 import Serialization
 import StreamsCore
-import StreamsState
 
 /// The entries that a suppression holds in one task, ordered by buffer time and key.
 ///

@@ -1,6 +1,5 @@
 import Serialization
 import StreamsCore
-import StreamsState
 
 /// The interface through which joins look up the rows of a table (Kafka's `KTableValueGetterSupplier`).
 struct TableView<Key, Value>: Sendable {

@@ -1,5 +1,4 @@
 import StreamsCore
-import StreamsState
 
 /// One side of a join of two tables on their keys (Kafka's `KTableKTableAbstractJoin` and its subclasses).
 struct TableJoinSide<Key, Value, Other, Result>: Sendable {

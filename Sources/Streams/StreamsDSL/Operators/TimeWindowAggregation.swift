@@ -1,6 +1,5 @@
 import Serialization
 import StreamsCore
-import StreamsState
 
 /// An aggregation in tumbling, hopping, sliding or unlimited windows.
 struct TimeWindowAggregation<Key>: AggregationKind {

@@ -1,7 +1,6 @@
 import Model
 import Serialization
 import StreamsCore
-import StreamsState
 
 /// The key and value serdes of an operator's output. A serde is nil if it is unknown.
 struct SerdePair<Key, Value>: Sendable {

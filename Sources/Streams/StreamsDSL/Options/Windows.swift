@@ -1,5 +1,5 @@
 import Model
-import StreamsState
+import StreamsCore
 
 /// The time windows of an aggregation. Durations are truncated to milliseconds.
 ///

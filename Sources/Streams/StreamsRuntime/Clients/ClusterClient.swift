@@ -1,5 +1,5 @@
 internal import Bytes
-package import Client
+package import ClientRuntime
 package import Model
 internal import Wire
 internal import WireMessages

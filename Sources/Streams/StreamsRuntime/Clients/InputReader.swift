@@ -1,11 +1,10 @@
 internal import Bytes
-package import Client
+package import ClientRuntime
 internal import Model
 internal import Ports
 package import Records
 internal import Serialization
 package import StreamsCore
-internal import StreamsState
 
 /// The fetched batches of one input partition that its task has not received yet. The batches stay encoded until the
 /// task needs them, so that compressed input does not expand in memory.

@@ -1,4 +1,4 @@
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import StreamsCore
 internal import WireMessages
@@ -29,7 +29,7 @@ extension StreamsGroupHeartbeatRequest {
         let repartitions = part.repartitionSourceTopics.map(\.name)
         // The brokers do not support patterns, so the request lists the topics that matched at the start.
         let sources = (context.inputTopics[part.id] ?? []).filter { !repartitions.contains($0) }
-        func info(_ topic: InternalTopic) -> TopicInfo {
+        func info(_ topic: StreamsCore.InternalTopic) -> TopicInfo {
             TopicInfo(
                 name: Identifier(topic.name), partitions: topic.partitions ?? 0,
                 replicationFactor: context.settings.runtime.replicationFactor ?? -1,

@@ -1,4 +1,4 @@
-package import Client
+package import ClientRuntime
 package import Model
 internal import StreamsCore
 package import WireMessages

@@ -1,7 +1,6 @@
 internal import Model
 internal import Ports
 internal import StreamsCore
-internal import StreamsState
 
 /// The task states that one thread has opened. The table ensures that only one thread of the instance opens each
 /// directory.

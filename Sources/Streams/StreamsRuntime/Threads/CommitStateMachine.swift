@@ -1,4 +1,4 @@
-package import Client
+package import ClientRuntime
 package import Model
 
 /// The sans-I/O state machine that orders the steps of a thread's commit. No task processes records during a commit.

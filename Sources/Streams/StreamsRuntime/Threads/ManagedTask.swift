@@ -1,7 +1,6 @@
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import StreamsCore
-internal import StreamsState
 
 /// A task that is assigned to a thread, with its position in the life cycle.
 final class ManagedTask {

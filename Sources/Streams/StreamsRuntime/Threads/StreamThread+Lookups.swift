@@ -1,8 +1,7 @@
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import Ports
 internal import StreamsCore
-internal import StreamsState
 
 /// The times at which a thread may send each kind of request. One request of each kind can be in flight.
 struct RequestSchedule {

@@ -1,8 +1,7 @@
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import Ports
 internal import StreamsCore
-internal import StreamsState
 
 /// The methods with which a thread processes records and commits its tasks.
 extension StreamThread {

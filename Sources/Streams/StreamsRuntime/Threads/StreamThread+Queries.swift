@@ -1,5 +1,4 @@
 internal import StreamsCore
-internal import StreamsState
 
 /// The methods that serve interactive queries. Queries run between records, so they never see a partial update.
 extension StreamThread {

@@ -1,8 +1,7 @@
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import Ports
 internal import StreamsCore
-internal import StreamsState
 
 /// The life cycle of a thread's tasks: opening, restoring, starting and closing.
 extension StreamThread {

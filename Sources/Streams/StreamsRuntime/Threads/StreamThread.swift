@@ -1,8 +1,7 @@
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import Ports
 internal import StreamsCore
-internal import StreamsState
 
 /// A message from a processing thread to its instance.
 enum ThreadReport: Sendable {

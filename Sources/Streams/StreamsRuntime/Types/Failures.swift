@@ -1,4 +1,4 @@
-package import Client
+package import ClientRuntime
 internal import Model
 internal import StreamsCore
 

@@ -1,8 +1,7 @@
-package import Client
+package import ClientRuntime
 internal import Model
 package import Ports
 package import StreamsCore
-package import StreamsState
 private import Synchronization
 
 /// The validated settings of an instance.

@@ -1,6 +1,5 @@
 internal import Balancing
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Configuration
 internal import Model
 internal import ToolKit

@@ -1,5 +1,5 @@
 internal import Balancing
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 
 /// An operation that a tool requests from the controller's balancer.

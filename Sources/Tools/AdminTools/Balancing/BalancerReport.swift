@@ -1,6 +1,6 @@
 internal import Balancing
 internal import Model
-internal import ToolIO
+internal import ToolKit
 
 /// The text and JSON forms of a plan and of the balancer's state.
 enum BalancerReport {

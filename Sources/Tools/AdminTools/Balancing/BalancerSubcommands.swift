@@ -1,8 +1,6 @@
 internal import Balancing
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 internal import ToolKit
 
 /// The subcommands of `martlet cluster` that use the balancer.

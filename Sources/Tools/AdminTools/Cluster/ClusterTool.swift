@@ -1,7 +1,5 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-cluster` tool, which prints the cluster ID, lists nodes and unregisters decommissioned nodes. Martlet

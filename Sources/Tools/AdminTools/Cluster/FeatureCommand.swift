@@ -1,8 +1,6 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Metadata
 internal import Model
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-features` tool, which describes, upgrades and downgrades finalized feature levels (Kafka's

@@ -1,8 +1,6 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 internal import TextFormats
-internal import ToolIO
 package import ToolKit
 internal import Wire
 

@@ -1,12 +1,10 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Configuration
 internal import LogStorage
 internal import Model
 internal import Networking
 internal import Platform
 internal import TextFormats
-internal import ToolIO
 internal import ToolKit
 
 /// The `add-controller` and `remove-controller` subcommands (KIP-853).

@@ -1,7 +1,5 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-metadata-quorum` tool, which describes the KRaft quorum's leader, voters and replication lag, and adds or

@@ -1,8 +1,6 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 internal import Platform
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-client-metrics` tool, which manages client metrics subscriptions (KIP-714). Each subscription is a config

@@ -1,10 +1,8 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Configuration
 internal import Model
 internal import Platform
 internal import TextFormats
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-configs` tool, which describes and alters the configs of topics, brokers, loggers, client metrics and

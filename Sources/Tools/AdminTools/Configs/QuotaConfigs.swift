@@ -1,7 +1,5 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 internal import ToolKit
 
 /// The part of `kafka-configs` that handles quotas of users, clients and IP addresses (KIP-546). `ScramConfigs` handles

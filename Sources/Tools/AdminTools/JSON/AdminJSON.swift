@@ -1,8 +1,7 @@
 internal import Bytes
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 package import Model
-package import ToolIO
+package import ToolKit
 
 // The `--json` representations of the admin client's results. `GroupJSON.swift` has those of groups.
 

@@ -1,7 +1,5 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-reassign-partitions` tool, which moves replicas between brokers or between a broker's log directories.

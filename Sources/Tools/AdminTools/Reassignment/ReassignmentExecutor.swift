@@ -1,7 +1,5 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 internal import ToolKit
 
 /// The `--execute`, `--verify` and `--cancel` actions of `kafka-reassign-partitions` for one reassignment plan.

@@ -1,7 +1,6 @@
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import TextFormats
-internal import ToolIO
 internal import ToolKit
 internal import Wire
 

@@ -1,7 +1,5 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 internal import ToolKit
 
 /// The replication throttles of a reassignment (KIP-73). This type sets and clears the brokers' rate limits and each

@@ -1,7 +1,5 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-acls` tool, which adds, removes and lists ACLs (Kafka's `AclCommand`).

@@ -1,8 +1,6 @@
 internal import Bytes
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-delegation-tokens` tool, which creates, renews, expires and describes delegation tokens (KIP-48).

@@ -1,7 +1,5 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 internal import ToolKit
 
 /// The actions of `martlet topics` on deleted topics: `--list --deleted`, `--describe --deleted`, `--undelete` and

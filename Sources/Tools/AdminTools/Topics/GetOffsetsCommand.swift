@@ -1,7 +1,5 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-get-offsets` tool, which prints the earliest or latest offset of partitions, or the offset for a

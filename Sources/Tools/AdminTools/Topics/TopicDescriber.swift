@@ -1,7 +1,5 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 internal import ToolKit
 
 /// The `--describe` action of `kafka-topics`.

@@ -1,7 +1,5 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 internal import ToolKit
 
 /// The `find-hanging` command. A transaction is hanging if it has been open on a partition for longer than the maximum

@@ -1,12 +1,10 @@
 internal import Bytes
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Configuration
 internal import Model
 internal import Platform
 internal import Records
 internal import TextFormats
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-console-consumer` tool, which consumes records and prints them to standard output.

@@ -1,12 +1,10 @@
 internal import Bytes
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Compression
 internal import Model
 internal import Platform
 internal import Records
 internal import Synchronization
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-console-producer` tool, which produces each line of standard input as a record.

@@ -1,12 +1,11 @@
 internal import Bytes
-internal import Client
+internal import ClientRuntime
 internal import Configuration
 internal import InternalRecords
 internal import Model
 internal import Records
 internal import RegistryClient
 internal import TextFormats
-internal import ToolIO
 internal import ToolKit
 
 /// The output format of `kafka-console-consumer`, as configured by `--formatter` and `--formatter-property`.

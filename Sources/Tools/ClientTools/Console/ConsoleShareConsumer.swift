@@ -1,9 +1,7 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Configuration
 internal import Model
 internal import Platform
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-console-share-consumer` tool, which consumes a topic in a share group and prints the records.

@@ -1,9 +1,7 @@
 internal import Bytes
 internal import Platform
-internal import Protobuf
 internal import RegistryClient
 internal import SchemaFormats
-internal import SchemaModel
 internal import TextFormats
 internal import ToolKit
 

@@ -1,9 +1,9 @@
 internal import Bytes
-internal import Client
+internal import ClientRuntime
 internal import Configuration
 internal import Model
 internal import Records
-internal import SchemaModel
+internal import SchemaFormats
 internal import TextFormats
 internal import ToolKit
 

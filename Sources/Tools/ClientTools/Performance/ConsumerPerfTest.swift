@@ -1,10 +1,8 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 internal import Platform
 internal import Records
 internal import Synchronization
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-consumer-perf-test` tool, which measures consumer throughput (Kafka's `ConsumerPerformance`).

@@ -1,10 +1,8 @@
 internal import Bytes
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 internal import Platform
 internal import Records
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-e2e-latency` tool, which measures the latency from producer to consumer, one record at a time.

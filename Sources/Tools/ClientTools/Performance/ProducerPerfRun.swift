@@ -1,9 +1,9 @@
 internal import Bytes
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import Platform
 internal import Ports
-internal import ToolIO
+internal import ToolKit
 
 /// One run of the producer performance test. It runs on the client's event loop and passes records directly to the
 /// `ClientDriver`, so that the measurement excludes the handoff to that loop.

@@ -1,9 +1,7 @@
 internal import Bytes
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 internal import Ports
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-producer-perf-test` tool, which produces records at maximum speed or at a fixed rate (Kafka's

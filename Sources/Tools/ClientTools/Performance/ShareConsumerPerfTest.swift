@@ -1,11 +1,9 @@
 internal import Bytes
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Configuration
 internal import Model
 internal import Platform
 internal import Synchronization
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-share-consumer-perf-test` tool, which measures the throughput of a share group's members.

@@ -1,9 +1,8 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 internal import Platform
 internal import Records
-internal import ToolIO
+internal import ToolKit
 
 /// One run of `martlet verify`, which fetches each partition from all its replicas and compares them.
 struct ReplicaVerification: Sendable {

@@ -1,7 +1,5 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
-internal import ToolIO
 package import ToolKit
 
 /// The `martlet verify` tool, which checks that the replicas of each partition hold the same records. It replaces

@@ -1,10 +1,8 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Configuration
 internal import Model
 internal import Platform
 internal import TextFormats
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-verifiable-consumer` tool, which consumes in a consumer group and prints each event as JSON.

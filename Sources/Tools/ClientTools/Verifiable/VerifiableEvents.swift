@@ -1,8 +1,8 @@
 internal import Bytes
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import Platform
-internal import ToolIO
+internal import ToolKit
 
 /// The events of the verifiable clients, printed as one JSON object per line for test harnesses to parse.
 enum VerifiableEvent {

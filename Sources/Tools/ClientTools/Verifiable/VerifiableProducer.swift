@@ -1,10 +1,8 @@
 internal import Bytes
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 internal import Platform
 internal import Synchronization
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-verifiable-producer` tool, which produces increasing integers and prints the result of each send as JSON.

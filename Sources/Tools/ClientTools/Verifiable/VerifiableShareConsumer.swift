@@ -1,8 +1,6 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Model
 internal import Platform
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-verifiable-share-consumer` tool, which consumes in a share group and prints each event as JSON.

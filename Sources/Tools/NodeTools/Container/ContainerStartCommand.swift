@@ -5,7 +5,6 @@ internal import Platform
 internal import Ports
 internal import StorageTools
 internal import TextFormats
-internal import ToolIO
 package import ToolKit
 
 /// `martlet container-start`, the default command of the container image.

@@ -1,12 +1,10 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import ClientSetup
 internal import Configuration
 internal import Model
 internal import Platform
 internal import Ports
 internal import TextFormats
-internal import ToolIO
 internal import ToolKit
 internal import Wire
 internal import WireMessages

@@ -1,9 +1,7 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Configuration
 internal import Diagnostics
 internal import Model
-internal import ToolIO
 package import ToolKit
 
 /// The `martlet doctor` tool, which checks a running cluster, or a node's configuration before startup, for common

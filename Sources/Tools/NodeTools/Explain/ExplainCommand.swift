@@ -1,8 +1,6 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Diagnostics
 internal import Model
-internal import ToolIO
 package import ToolKit
 
 /// The `martlet explain` tool, which prints why a topic, a partition or a group is unavailable, lagging or rebalancing.

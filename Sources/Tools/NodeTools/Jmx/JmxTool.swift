@@ -1,7 +1,6 @@
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import Platform
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-jmx` tool, which prints a node's metrics periodically. Kafka's `JmxTool` reads them over JMX, whereas

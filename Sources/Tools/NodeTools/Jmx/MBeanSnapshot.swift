@@ -1,5 +1,5 @@
 internal import Model
-internal import ToolIO
+internal import ToolKit
 
 /// A view of a node's metrics as Kafka's MBeans. Attribute values are formatted as Java prints them.
 struct MBeanSnapshot {

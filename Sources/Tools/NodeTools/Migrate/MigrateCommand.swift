@@ -1,9 +1,7 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Diagnostics
 internal import Model
 internal import Platform
-internal import ToolIO
 package import ToolKit
 
 /// `martlet migrate`, which supports replacing the nodes of an Apache Kafka cluster in place. It changes nothing.

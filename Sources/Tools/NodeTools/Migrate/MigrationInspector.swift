@@ -1,8 +1,6 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Diagnostics
 internal import Model
-internal import ToolIO
 internal import ToolKit
 
 /// Reads a running cluster's versions, settings and oldest records, and applies `MigrationChecks` to them.

@@ -1,9 +1,7 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Diagnostics
 internal import Model
 internal import Platform
-internal import ToolIO
 internal import ToolKit
 
 /// Collects the input of `StopSafety` and the implementation of each node. It sends only standard read-only requests,

@@ -1,8 +1,6 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Diagnostics
 internal import Model
-internal import ToolIO
 internal import ToolKit
 
 /// The result of `martlet migrate status`: each node's implementation, and whether the node can be stopped.

@@ -1,4 +1,4 @@
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Metadata
 internal import ToolKit
 

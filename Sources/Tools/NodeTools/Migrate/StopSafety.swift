@@ -1,5 +1,4 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Diagnostics
 internal import Model
 internal import ToolKit

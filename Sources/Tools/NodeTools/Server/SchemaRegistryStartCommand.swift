@@ -4,7 +4,6 @@ internal import Platform
 internal import RegistryServer
 internal import Telemetry
 internal import TextFormats
-internal import ToolIO
 package import ToolKit
 
 /// `martlet schema-registry-start FILE`. It runs a schema registry instance until SIGTERM or Ctrl-C.

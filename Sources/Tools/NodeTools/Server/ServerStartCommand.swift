@@ -3,7 +3,6 @@ internal import Configuration
 internal import Networking
 internal import Platform
 internal import TextFormats
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-server-start` tool. This type declares the flags and implements `--daemon`. The executable runs a

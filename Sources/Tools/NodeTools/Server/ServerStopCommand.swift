@@ -4,7 +4,6 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import TextFormats
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-server-stop` tool, which signals the nodes on this machine to shut down gracefully.

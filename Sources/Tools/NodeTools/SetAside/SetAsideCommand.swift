@@ -4,7 +4,6 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import StorageTools
-internal import ToolIO
 package import ToolKit
 
 /// `martlet set-aside`, which lists, exports, restores and discards the records that a node has set aside. It reads the

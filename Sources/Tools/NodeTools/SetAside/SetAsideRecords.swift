@@ -4,7 +4,6 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import Records
-internal import ToolIO
 internal import ToolKit
 
 /// An iterator over the records of a set-aside entry that a `read_committed` consumer would receive.

@@ -1,12 +1,10 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import ClientSetup
 internal import LogStorage
 internal import Model
 internal import Records
 internal import Synchronization
 internal import TextFormats
-internal import ToolIO
 internal import ToolKit
 
 /// Appends the records of a set-aside entry to a topic, in their original order and with new offsets. The entry is not

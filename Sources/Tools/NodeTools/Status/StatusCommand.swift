@@ -1,10 +1,8 @@
 internal import Balancing
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Diagnostics
 internal import Model
 internal import Platform
-internal import ToolIO
 package import ToolKit
 
 /// `martlet status`: the nodes, the quorum, under-replicated partitions and lagging groups on one screen.

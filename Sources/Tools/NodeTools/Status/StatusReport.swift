@@ -1,8 +1,6 @@
-internal import Client
-internal import ClientAdmin
+internal import ClientRuntime
 internal import Diagnostics
 internal import Model
-internal import ToolIO
 internal import ToolKit
 
 /// The content of `martlet status`, derived from a probe's snapshot. This type performs no I/O.

@@ -1,8 +1,7 @@
-internal import Client
+internal import ClientRuntime
 internal import Diagnostics
 internal import Model
 internal import Platform
-internal import ToolIO
 internal import ToolKit
 
 /// The event loop of `martlet up`. It owns the node processes, and prints what happens in the cluster.

@@ -1,7 +1,6 @@
 internal import Model
 internal import Platform
 internal import Ports
-internal import ToolIO
 internal import ToolKit
 
 /// A request from `martlet up --kill` or `--start` to the `martlet up` process that supervises the cluster.

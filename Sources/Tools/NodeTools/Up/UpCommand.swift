@@ -1,8 +1,7 @@
-internal import Client
+internal import ClientRuntime
 internal import Model
 internal import Platform
 internal import Ports
-internal import ToolIO
 package import ToolKit
 
 /// `martlet up`: a cluster of combined nodes on this machine, one process each, for trying out failover.

@@ -2,7 +2,6 @@ internal import Bytes
 internal import Model
 internal import Platform
 internal import Ports
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-dump-log` tool, which prints log segments, indexes and snapshots (Kafka's `DumpLogSegments`).

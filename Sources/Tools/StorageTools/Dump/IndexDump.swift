@@ -3,7 +3,6 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import Records
-internal import ToolIO
 internal import ToolKit
 
 /// A printer for an `.index` or `.timeindex` file. It verifies `.index` entries against the log segment.

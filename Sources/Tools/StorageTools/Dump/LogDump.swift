@@ -5,7 +5,6 @@ internal import Model
 internal import Ports
 internal import Records
 internal import TextFormats
-internal import ToolIO
 internal import ToolKit
 internal import Wire
 

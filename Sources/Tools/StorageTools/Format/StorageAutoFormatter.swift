@@ -3,7 +3,6 @@ internal import Metadata
 internal import Model
 internal import Platform
 internal import Ports
-internal import ToolIO
 public import ToolKit
 
 /// Formats the storage of a single-node development cluster at its first start

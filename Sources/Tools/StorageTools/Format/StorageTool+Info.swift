@@ -3,7 +3,6 @@ internal import LogStorage
 internal import Model
 internal import Platform
 internal import Ports
-internal import ToolIO
 internal import ToolKit
 
 extension StorageTool {

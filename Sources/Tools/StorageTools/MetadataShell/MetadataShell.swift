@@ -5,7 +5,6 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import Records
-internal import ToolIO
 package import ToolKit
 
 /// The `kafka-metadata-shell` tool, which presents a metadata snapshot as a file tree.

@@ -1,4 +1,4 @@
-internal import ToolIO
+internal import ToolKit
 
 /// The command interpreter of the metadata shell. It maps an input line to output lines and performs no I/O.
 struct MetadataShellSession {

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Client
+internal import ClientRuntime
 internal import Configuration
 internal import InternalRecords
 internal import LogStorage

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Client
+internal import ClientRuntime
 internal import Configuration
 internal import InternalRecords
 internal import LogStorage
@@ -7,7 +7,6 @@ internal import Metadata
 internal import Model
 internal import Platform
 internal import Ports
-internal import ToolIO
 internal import ToolKit
 
 /// The `storage recover-quorum` command, which makes a stopped node the only voter of its cluster after a majority of

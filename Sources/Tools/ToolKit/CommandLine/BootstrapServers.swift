@@ -1,4 +1,4 @@
-package import Client
+package import ClientRuntime
 internal import Configuration
 internal import Platform
 package import TextFormats

@@ -1,7 +1,6 @@
 internal import ConnectAPI
-internal import ConnectTime
+internal import ConnectFormats
 package import Model
-internal import ToolIO
 
 /// The value of `--date-format`, in the pattern syntax of Java's `SimpleDateFormat`. It formats times in UTC.
 package struct DatePattern: Sendable {

@@ -1,4 +1,4 @@
-package import Client
+package import ClientRuntime
 package import ClientSetup
 
 /// An error that makes a tool exit with a non-zero exit code.

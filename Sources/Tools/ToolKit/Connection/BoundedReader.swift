@@ -1,5 +1,4 @@
-package import Client
-internal import ClientAdmin
+package import ClientRuntime
 package import Model
 internal import Platform
 

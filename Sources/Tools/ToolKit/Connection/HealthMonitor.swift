@@ -1,8 +1,7 @@
-internal import Client
+internal import ClientRuntime
 internal import Diagnostics
 internal import Model
 internal import Platform
-internal import ToolIO
 
 /// A background task that runs beside every tool that connects to a cluster. It prints the root cause of an
 /// outage, and its remedy, on standard error. It prints nothing while the cluster is healthy.

@@ -1,7 +1,5 @@
-package import Client
-package import ClientAdmin
+package import ClientRuntime
 internal import Diagnostics
-internal import ToolIO
 
 extension ToolContext {
     /// The maximum delay before the health monitor starts; it starts earlier if the tool connects. The delay lets a

@@ -1,6 +1,5 @@
 internal import Bytes
-package import Client
-package import ClientAdmin
+package import ClientRuntime
 internal import ClientSetup
 public import Configuration
 internal import Diagnostics
@@ -9,7 +8,6 @@ package import Model
 package import Platform
 internal import Ports
 package import TextFormats
-public import ToolIO
 
 /// The result of a node's read-only startup checks.
 public struct StartupDryRun: Sendable {

@@ -1,5 +1,4 @@
 internal import Metadata
-package import ToolIO
 
 /// The parsing and printing of feature levels, which the `storage` and `features` tools share.
 package enum FeatureLevels {

@@ -1,4 +1,4 @@
-internal import Client
+internal import ClientRuntime
 package import Diagnostics
 internal import Model
 

@@ -1,5 +1,4 @@
 package import Diagnostics
-package import ToolIO
 
 extension HealthFinding {
     package var json: JSONOutputValue {

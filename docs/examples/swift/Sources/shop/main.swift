@@ -1,4 +1,4 @@
-import Client
+import ClientRuntime
 import Model
 
 let client = try OrderClient(server: CommandLine.arguments.dropFirst().first ?? "localhost:9092")

@@ -1,0 +1,42 @@
+internal import ClientRuntime
+internal import Model
+
+/// The clients to which a quota applies: a user, a client ID, both, or an IP address (KIP-546).
+public struct QuotaEntity: Hashable, Sendable {
+    /// One user, client ID or address, or the default for those that have no quota of their own.
+    public enum Name: Hashable, Sendable {
+        case named(String)
+        case `default`
+    }
+
+    public var user: Name?
+    public var clientID: Name?
+    /// The IP address, which cannot be combined with a user or a client ID.
+    public var address: Name?
+
+    public init(user: Name? = nil, clientID: Name? = nil, address: Name? = nil) {
+        self.user = user
+        self.clientID = clientID
+        self.address = address
+    }
+
+    init(_ components: [QuotaEntityComponent]) {
+        func name(_ kind: QuotaEntityComponent.Kind) -> Name? {
+            components.first { $0.kind == kind }.map { $0.name.map { .named($0.text) } ?? .default }
+        }
+        self.init(user: name(.user), clientID: name(.clientID), address: name(.address))
+    }
+
+    var components: [QuotaEntityComponent] {
+        let names: [(QuotaEntityComponent.Kind, Name?)] = [
+            (.user, user), (.clientID, clientID), (.address, address),
+        ]
+        return names.compactMap { kind, name in
+            switch name {
+            case .named(let text): QuotaEntityComponent(kind, Identifier(text))
+            case .default: QuotaEntityComponent(kind, nil)
+            case nil: nil
+            }
+        }
+    }
+}

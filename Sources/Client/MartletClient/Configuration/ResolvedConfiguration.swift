@@ -1,0 +1,138 @@
+public import ClientRuntime
+internal import ClientSetup
+internal import Model
+internal import SASL
+public import TextFormats
+
+/// A validated `KafkaConfiguration`. Typed fields become properties first, so both forms share the tools' parsers.
+@usableFromInline
+package struct ResolvedConfiguration: Sendable {
+    // The attributes permit the public imports, which specialization needs (decision 0112).
+    @usableFromInline package let properties: Properties
+    let shutdownTimeout: Duration
+    let onWarning: @Sendable (String) -> Void
+    @usableFromInline package private(set) var client: ClientConfiguration
+    package private(set) var warnings: [String] = []
+
+    package init(_ configuration: KafkaConfiguration) throws(KafkaError) {
+        properties = configuration.mergedProperties
+        shutdownTimeout = max(configuration.shutdownTimeout, .zero)
+        onWarning = configuration.onWarning
+        guard let servers = properties["bootstrap.servers"] else {
+            throw KafkaError(
+                .invalidConfiguration,
+                "No broker is configured. Set bootstrapServers or bootstrap.servers.")
+        }
+        do { client = ClientConfiguration(bootstrapServers: try ServerAddress.list(servers)) } catch
+        {
+            throw KafkaError(error)
+        }
+        do { try readProperties(sasl: configuration.sasl) } catch { throw KafkaError(error) }
+    }
+
+    /// Reads the common properties, and validates those of producers and consumers.
+    private mutating func readProperties(sasl: KafkaConfiguration.SASL?) throws(ClientSetupError) {
+        var producer = ProducerConfiguration()
+        var consumer = ConsumerConfiguration()
+        var group = GroupConfiguration(id: Identifier(properties["group.id"] ?? "group"))
+        var share = ShareConfiguration(groupID: group.id)
+        var unread = Set(try client.update(from: properties))
+        unread.formIntersection(try producer.update(from: properties))
+        unread.formIntersection(try consumer.update(from: properties))
+        unread.formIntersection(try group.update(from: properties))
+        unread.formIntersection(try share.update(from: properties))
+        unread.subtract(["bootstrap.servers", "group.id", "security.protocol"])
+        var warnings = unread.sorted().filter { !$0.hasPrefix("ssl.") && !$0.hasPrefix("sasl.") }
+            .map { "\($0): The client does not know this property and ignores it." }
+        try client.updateSecurity(from: properties, warn: { warnings.append($0) })
+        self.warnings = warnings
+        guard let sasl, let mechanism = SASLMechanism(name: sasl.mechanism) else { return }
+        do {
+            client.credentials = try ClientCredentials(
+                mechanism, options: ["username": sasl.username, "password": sasl.password])
+        } catch {
+            throw ClientSetupError("The SASL user name and password must not be empty.")
+        }
+    }
+
+    func producer(transactionalID: String?) throws(KafkaError) -> ProducerConfiguration {
+        var properties = properties
+        if let transactionalID { properties["transactional.id"] = transactionalID }
+        var producer = ProducerConfiguration()
+        do { try producer.update(from: properties) } catch { throw KafkaError(error) }
+        return producer
+    }
+
+    func consumer(group id: String?) throws(KafkaError) -> ConsumerConfiguration {
+        var consumer = ConsumerConfiguration()
+        consumer.group = (id ?? properties["group.id"]).map {
+            GroupConfiguration(id: Identifier($0))
+        }
+        consumer.group?.closeTimeout = shutdownTimeout
+        do {
+            try consumer.update(from: properties)
+            try consumer.group?.update(from: properties)
+        } catch {
+            throw KafkaError(error)
+        }
+        return consumer
+    }
+
+    func shareConsumer(group id: String) throws(KafkaError) -> ShareConfiguration {
+        var share = ShareConfiguration(groupID: Identifier(id))
+        do { try share.update(from: properties) } catch { throw KafkaError(error) }
+        // `KafkaShareConsumer` acknowledges each record, so that it can release those that it has not yielded.
+        share.acknowledgementMode = .explicit
+        share.closeTimeout = shutdownTimeout
+        return share
+    }
+}
+
+extension KafkaError {
+    fileprivate init(_ error: ClientSetupError) {
+        self.init(.invalidConfiguration, error.description)
+    }
+}
+
+extension KafkaConfiguration {
+    /// The properties, overridden by all typed fields except the SASL credentials.
+    fileprivate var mergedProperties: Properties {
+        func text(_ duration: Duration?) -> String? { duration.map { "\($0.inMilliseconds)" } }
+        let overrides: KeyValuePairs<String, String?> = [
+            "bootstrap.servers": bootstrapServers.isEmpty
+                ? nil : bootstrapServers.joined(separator: ","),
+            "client.id": clientID,
+            "default.api.timeout.ms": text(operationTimeout),
+            "acks": producer.acks?.rawValue,
+            "compression.type": producer.compression?.rawValue,
+            "linger.ms": text(producer.linger),
+            "batch.size": producer.batchSize?.description,
+            "delivery.timeout.ms": text(producer.deliveryTimeout),
+            "transaction.timeout.ms": text(producer.transactionTimeout),
+            "auto.offset.reset": consumer.offsetReset?.rawValue,
+            "isolation.level": consumer.isolationLevel?.rawValue,
+            "enable.auto.commit": consumer.commitsAutomatically?.description,
+            "group.protocol": consumer.groupProtocol?.rawValue,
+            "security.protocol": securityProtocol,
+            "ssl.truststore.location": tls?.trustedCertificatesFile,
+            "ssl.truststore.type": tls?.trustedCertificatesFile == nil ? nil : "PEM",
+            "ssl.keystore.location": tls?.identityFile,
+            "ssl.keystore.type": tls?.identityFile == nil ? nil : "PEM",
+        ]
+        var merged = Properties()
+        for key in properties.keys.sorted() { merged[key] = properties[key] }
+        for (key, value) in overrides where value != nil { merged[key] = value }
+        return merged
+    }
+
+    /// The security protocol for the property parser, or nil to keep the property. `tls` adds encryption. `sasl`
+    /// removes SASL, because its credentials are applied afterwards. An invalid property is kept, and then rejected.
+    private var securityProtocol: String? {
+        let name = properties["security.protocol"]?.uppercased() ?? "PLAINTEXT"
+        guard let given = SecurityProtocol.allCases.first(where: { $0.name == name }) else {
+            return nil
+        }
+        let prefix = given.usesSASL && sasl == nil ? "SASL_" : ""
+        return prefix + (given.isEncrypted || tls != nil ? "SSL" : "PLAINTEXT")
+    }
+}

@@ -1,0 +1,208 @@
+internal import ClientRuntime
+internal import ClientSetup
+internal import Model
+internal import Synchronization
+
+/// A client that reads records as a member of a consumer group, or from partitions that the application assigns.
+///
+/// Obtain a consumer from ``KafkaClient/withConsumer(of:group:_:)``. One task at a time iterates over ``records``, and
+/// any task may call the other methods. A record counts as processed when the application requests the next one, or
+/// when the consumer's scope returns normally. Automatic commits cover only processed records, so delivery is at least
+/// once.
+public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
+    private let base: Consumer
+    private let thread: ClientThread
+    private let deserializer: RecordDeserializer<Key, Value>
+    private let operationTimeout: Duration
+    private let isStopped = Atomic(false)
+    /// True once `close` has begun. An interrupt would then abandon the final commit and the leave request.
+    private let isClosing = Mutex(false)
+
+    init(
+        _ client: ClientConfiguration, _ consumer: ConsumerConfiguration,
+        deserializer: RecordDeserializer<Key, Value>, thread: ClientThread
+    ) {
+        base = Consumer(client, consumer: consumer, runtime: thread.runtime)
+        self.thread = thread
+        self.deserializer = deserializer
+        operationTimeout = client.operationTimeout
+    }
+
+    // MARK: Selecting partitions
+
+    /// Joins the group with a subscription to these topics, or replaces the subscription.
+    ///
+    /// - Throws: ``KafkaError/Code/invalidConfiguration`` if the consumer has no group.
+    public func subscribe(to topics: [String]) async throws {
+        let names = try topics.map { try Identifier(topic: $0) }
+        try await translatingErrors { try await base.subscribe(.topics(names)) }
+    }
+
+    /// Joins the group with a subscription to all current and future topics whose whole name matches `pattern`.
+    public func subscribe(matching pattern: String) async throws {
+        try await translatingErrors { try await base.subscribe(.pattern(Identifier(pattern))) }
+    }
+
+    /// Reads exactly these partitions from the given positions, instead of a subscription.
+    public func assign(_ positions: [TopicPartition: SeekPosition]) async throws {
+        let assignment = try positions.sorted { $0.key < $1.key }.map {
+            (partition: try $0.key.validated(), start: try $0.value.validated())
+        }
+        await base.assign(assignment)
+    }
+
+    /// Returns the partitions that the consumer currently reads, in ascending order.
+    public func assignment() async -> [TopicPartition] {
+        await base.assignment.map { TopicPartition($0) }
+    }
+
+    /// Moves the consumer's position in an assigned partition.
+    public func seek(_ partition: TopicPartition, to position: SeekPosition) async throws {
+        let isAssigned = await base.seek(try partition.validated(), to: try position.validated())
+        guard isAssigned else { throw Self.notAssigned(partition) }
+    }
+
+    /// Moves each assigned partition back to its committed offset, or to its beginning if it has none. Call this method
+    /// after an aborted transaction to process its input again.
+    public func seekToCommitted() async throws {
+        let partitions = await base.assignment
+        guard !partitions.isEmpty else { return }
+        let offsets = try await translatingErrors {
+            try await base.committed(partitions, within: operationTimeout)
+        }
+        for partition in partitions {
+            await base.seek(
+                partition, to: offsets[partition].map { .offset($0.offset) } ?? .reset(.earliest))
+        }
+    }
+
+    /// Stops fetching from an assigned partition. ``records`` still yields the records that were already fetched.
+    public func pause(_ partition: TopicPartition) async throws {
+        guard await base.pause(try partition.validated()) else { throw Self.notAssigned(partition) }
+    }
+
+    /// Resumes fetching from a paused partition.
+    public func resume(_ partition: TopicPartition) async throws {
+        guard await base.resume(try partition.validated()) else {
+            throw Self.notAssigned(partition)
+        }
+    }
+
+    private static func notAssigned(_ partition: TopicPartition) -> KafkaError {
+        KafkaError(.invalidState, "The partition \(partition) is not assigned to this consumer.")
+    }
+
+    // MARK: Offsets
+
+    /// Commits `offsets`. If it is nil, commits all records that ``records`` has yielded, including the latest.
+    ///
+    /// - Throws: ``KafkaError/Code/rejected`` if the group has rebalanced without this consumer.
+    public func commit(_ offsets: [TopicPartition: Int64]? = nil) async throws {
+        let validated = try offsets?.validated()
+        try await translatingErrors { try await base.commit(validated, within: operationTimeout) }
+        if offsets == nil { base.finishLastRecord(isProcessed: true) }
+    }
+
+    /// Returns the group's committed offsets. Partitions without one are omitted.
+    public func committedOffsets(of partitions: [TopicPartition]) async throws -> [TopicPartition:
+        Int64]
+    {
+        let validated = try partitions.map { try $0.validated() }
+        return try await translatingErrors {
+            [TopicPartition: Int64](try await base.committed(validated, within: operationTimeout))
+        }
+    }
+
+    /// Returns the consumer's current identity, for ``KafkaProducer/sendOffsetsToTransaction(_:groupMetadata:)``.
+    public func groupMetadata() async throws -> ConsumerGroupMetadata {
+        guard let metadata = await base.groupMetadata else {
+            throw KafkaError(ClientError.missingGroupID)
+        }
+        return ConsumerGroupMetadata(base: metadata)
+    }
+
+    // MARK: Shutdown
+
+    /// Makes ``records`` end after the record in process. Call this method from any thread for a graceful shutdown.
+    public func stop() {
+        isStopped.store(true, ordering: .relaxed)
+        isClosing.withLock { if !$0 { base.interrupt() } }
+    }
+
+    /// Ends the consumer's scope. If the scope threw an error, the record in process is not committed.
+    func close(isLastRecordProcessed: Bool) async {
+        isClosing.withLock { $0 = true }
+        base.finishLastRecord(isProcessed: isLastRecordProcessed)
+        await base.close()
+    }
+}
+
+extension KafkaConsumer {
+    /// The consumed records, in offset order within each partition. The sequence ends after ``stop()``.
+    ///
+    /// Iteration throws `CancellationError` or ``KafkaError``. A new iteration continues where the previous one ended.
+    /// After ``KafkaError/Code/serialization``, that is after the record that could not be deserialized.
+    public var records: Records { Records(consumer: self) }
+
+    /// The sequence of a consumer's records.
+    public struct Records: AsyncSequence, Sendable {
+        fileprivate let consumer: KafkaConsumer
+
+        public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(consumer: consumer) }
+
+        public struct AsyncIterator: AsyncIteratorProtocol {
+            fileprivate let consumer: KafkaConsumer
+
+            public mutating func next() async throws -> ConsumerRecord<Key, Value>? {
+                try await next(isolation: nil)
+            }
+
+            public mutating func next(
+                isolation: isolated (any Actor)?
+            ) async throws -> ConsumerRecord<Key, Value>? {
+                while !consumer.isStopped.load(ordering: .relaxed), !Task.isCancelled {
+                    if let record = consumer.base.nextBufferedRecord() {
+                        return try consumer.deserializer.deserialize(record)
+                    }
+                    do {
+                        try await consumer.base.pollIntoBuffer()
+                    } catch {
+                        guard consumer.isStopped.load(ordering: .relaxed) else {
+                            throw error.publicError
+                        }
+                    }
+                }
+                consumer.base.finishLastRecord(isProcessed: true)
+                try Task.checkCancellation()
+                return nil
+            }
+        }
+    }
+
+    /// The changes to the consumer's assignment, for one listener in a task beside the one that iterates over
+    /// ``records``.
+    ///
+    /// The consumer waits until the listener requests the next event before it releases revoked partitions or fetches
+    /// from assigned ones, so the listener can commit or seek first. The sequence ends when the task is cancelled.
+    public var rebalances: Rebalances { Rebalances(consumer: self) }
+
+    /// The sequence of a consumer's rebalance events.
+    public struct Rebalances: AsyncSequence, Sendable {
+        fileprivate let consumer: KafkaConsumer
+
+        public func makeAsyncIterator() -> AsyncIterator {
+            AsyncIterator(
+                base: consumer.base.rebalances.makeAsyncIterator(), thread: consumer.thread)
+        }
+
+        public struct AsyncIterator: AsyncIteratorProtocol {
+            fileprivate let base: Consumer.Rebalances.Iterator
+            /// The reference keeps the event loop running.
+            fileprivate let thread: ClientThread
+
+            public mutating func next() async -> RebalanceEvent? {
+                await base.next().map { RebalanceEvent($0) }
+            }
+        }
+    }
+}

@@ -1,0 +1,171 @@
+internal import ClientRuntime
+internal import ClientSetup
+internal import Model
+internal import Synchronization
+
+/// A client that reads records from a queue as a member of a share group (KIP-932). Members share partitions, and each
+/// record is acknowledged individually.
+///
+/// Obtain one from ``KafkaClient/withShareConsumer(of:group:_:)``. One task at a time iterates over ``records``. A
+/// record is accepted when the application requests the next one or the scope returns normally, and released if the
+/// scope throws. ``acknowledge(as:)`` overrides both. The broker redelivers records whose acquisition lock expires, so
+/// set `max.poll.records` to a number that the application processes within `share.record.lock.duration.ms`.
+public final class KafkaShareConsumer<Key: Sendable, Value: Sendable>: Sendable {
+    /// The outcome of processing a record.
+    public enum Acknowledgement: Hashable, Sendable {
+        /// The record was processed.
+        case accept
+        /// The record becomes available to any member again, until it reaches the group's delivery limit.
+        case release
+        /// The record cannot be processed and is not delivered again.
+        case reject
+    }
+
+    private struct State {
+        var unread: ArraySlice<ShareRecord> = []
+        /// The record in process, with the acknowledgement that the application chose.
+        var current: (record: ShareRecord, type: AcknowledgeType?)?
+        var finished: [(record: ShareRecord, type: AcknowledgeType)] = []
+        var isStopped = false
+
+        mutating func finishCurrent(default fallback: AcknowledgeType) {
+            guard let (record, type) = current.take() else { return }
+            finished.append((record, type ?? fallback))
+        }
+    }
+
+    private let base: ShareConsumer
+    private let thread: ClientThread
+    private let deserializer: RecordDeserializer<Key, Value>
+    private let operationTimeout: Duration
+    private let state = Mutex(State())
+
+    init(
+        _ client: ClientConfiguration, _ share: ShareConfiguration,
+        deserializer: RecordDeserializer<Key, Value>, thread: ClientThread
+    ) {
+        base = ShareConsumer(client, share: share, runtime: thread.runtime)
+        self.thread = thread
+        self.deserializer = deserializer
+        operationTimeout = client.operationTimeout
+    }
+
+    /// Replaces the subscription with these topics.
+    public func subscribe(to topics: [String]) async throws {
+        let names = try topics.map { try Identifier(topic: $0) }
+        try await translatingErrors { try await base.subscribe(names) }
+    }
+
+    /// Sets the acknowledgement of the record that ``records`` yielded or failed to deserialize last. The consumer
+    /// sends it with the next fetch or commit.
+    ///
+    /// - Throws: ``KafkaError/Code/invalidState`` if no record is in process.
+    public func acknowledge(as acknowledgement: Acknowledgement) throws {
+        let type: AcknowledgeType =
+            switch acknowledgement {
+            case .accept: .accept
+            case .release: .release
+            case .reject: .reject
+            }
+        guard state.withLock({ ($0.current?.type = type) != nil }) else {
+            throw KafkaError(.invalidState, "No record is in process, so none can be acknowledged.")
+        }
+    }
+
+    /// Acknowledges all records that ``records`` has yielded, including the latest, and waits for the brokers.
+    ///
+    /// - Throws: ``KafkaError`` if a broker did not store an acknowledgement. Those records may be delivered again.
+    public func commit() async throws {
+        try await translatingErrors {
+            try await submitAcknowledgements(default: .accept)
+            let outcomes = await base.commit(within: operationTimeout)
+            try Task.checkCancellation()
+            if let failure = outcomes.lazy.compactMap(\.failure).first { throw failure }
+        }
+    }
+
+    /// Makes ``records`` end after the record in process. Call this method from any thread for a graceful shutdown.
+    public func stop() {
+        state.withLock { $0.isStopped = true }
+        base.interrupt()
+    }
+
+    private func submitAcknowledgements(default fallback: AcknowledgeType) async throws(ClientError)
+    {
+        let finished = state.withLock { state in
+            state.finishCurrent(default: fallback)
+            defer { state.finished = [] }
+            return state.finished
+        }
+        if !finished.isEmpty { try await base.acknowledge(finished) }
+    }
+
+    private func next() async throws -> ConsumerRecord<Key, Value>? {
+        while true {
+            let isCancelled = Task.isCancelled
+            let (shared, isStopped) = state.withLock { state -> (ShareRecord?, Bool) in
+                state.finishCurrent(default: .accept)
+                guard !state.isStopped, !isCancelled else { return (nil, true) }
+                state.current = state.unread.popFirst().map { ($0, nil) }
+                return (state.current?.record, false)
+            }
+            if let shared { return try deserialize(shared) }
+            try Task.checkCancellation()
+            if isStopped { return nil }
+            do {
+                try await submitAcknowledgements(default: .accept)
+                let records = try await base.poll(timeout: .seconds(60))
+                state.withLock { $0.unread = records[...] }
+            } catch {
+                guard state.withLock({ $0.isStopped }) else { throw error.publicError }
+            }
+        }
+    }
+
+    private func deserialize(_ shared: ShareRecord) throws -> ConsumerRecord<Key, Value> {
+        do {
+            var record = try deserializer.deserialize(shared.record)
+            record.deliveryCount = Int(shared.deliveryCount)
+            return record
+        } catch {
+            state.withLock { $0.current?.type = .release }
+            throw error
+        }
+    }
+
+    /// Ends the consumer's scope. The records that it has not yielded are released.
+    func close(isLastRecordProcessed: Bool) async -> (any Error)? {
+        var failure: (any Error)?
+        do {
+            try await submitAcknowledgements(default: isLastRecordProcessed ? .accept : .release)
+        } catch {
+            failure = error.publicError
+        }
+        state.withLock { $0.unread = [] }
+        await base.close()
+        return failure
+    }
+}
+
+extension KafkaShareConsumer {
+    /// The acquired records. The sequence ends after ``stop()``.
+    ///
+    /// Iteration throws `CancellationError` or ``KafkaError``. A new iteration continues where the previous one ended.
+    /// A record that cannot be deserialized is released, unless the application calls ``acknowledge(as:)``.
+    public var records: Records { Records(consumer: self) }
+
+    /// The sequence of a share consumer's records.
+    public struct Records: AsyncSequence, Sendable {
+        fileprivate let consumer: KafkaShareConsumer
+
+        public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(consumer: consumer) }
+
+        public struct AsyncIterator: AsyncIteratorProtocol {
+            fileprivate let consumer: KafkaShareConsumer
+
+            public mutating func next() async throws -> ConsumerRecord<Key, Value>? {
+                try await consumer.next()
+            }
+        }
+    }
+}

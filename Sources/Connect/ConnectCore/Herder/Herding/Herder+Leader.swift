@@ -1,0 +1,190 @@
+internal import Bytes
+internal import ClientRuntime
+internal import Model
+internal import Ports
+internal import Telemetry
+
+/// The operations that wait for this worker to act as the leader.
+struct LeaderState {
+    struct Operation {
+        let deadline: Instant
+        let decide: Herder.Decision
+        let then: Herder.Completion
+    }
+
+    static let operationsMax = 1_000
+    /// How long an operation waits for earlier operations and for a rebalance.
+    static let queueTimeout = Duration.seconds(60)
+
+    var operations: [Operation] = []
+    var isOperationRunning = false
+    var nextKeyCheck = Instant.zero
+    /// The callers that wait for the fencing of each connector's tasks.
+    var fencings: [String: [Herder.Completion]] = [:]
+}
+
+extension Herder {
+    /// A function from the current configuration to the records that change it.
+    public typealias Decision = (ClusterConfigState) throws(RequestError) -> [ConfigRecord]
+
+    /// Changes the configuration. Operations run one at a time: each reads the config topic to its end, calls `decide`,
+    /// writes the records and reads them back. On a follower, the error has the leader's URL.
+    public func changeConfig(_ decide: @escaping Decision, then: @escaping Completion) {
+        guard leader.operations.count < LeaderState.operationsMax else {
+            return then(RequestError(503, "The worker has too many pending requests. Retry later."))
+        }
+        leader.operations.append(
+            .init(deadline: now + LeaderState.queueTimeout, decide: decide, then: then))
+        scheduleAdvance()
+    }
+
+    /// Calls `then` once `config` contains all earlier changes.
+    public func refreshConfig(then: @escaping Completion) {
+        configLog.readToEnd { then($0.map { .failed("read the config topic", $0) }) }
+    }
+
+    func advanceLeaderOperations() {
+        while let first = leader.operations.first, now >= first.deadline {
+            let message =
+                "Cannot complete the request, because the worker is rebalancing or has no group. Retry later."
+            leader.operations.removeFirst().then(RequestError(409, message))
+        }
+        guard isReady, membership?.isStable != false, !leader.isOperationRunning else { return }
+        if let membership, !membership.isLeader {
+            let error = RequestError(
+                409, "This worker is not the leader.", forwardURL: membership.assignment?.leaderURL)
+            for operation in exchange(&leader.operations, with: []) { operation.then(error) }
+            return
+        }
+        renewSessionKeyIfDue()
+        guard !leader.operations.isEmpty else { return }
+        let operation = leader.operations.removeFirst()
+        leader.isOperationRunning = true
+        perform(operation.decide) { [self] error in
+            leader.isOperationRunning = false
+            scheduleAdvance()
+            operation.then(error)
+        }
+    }
+
+    /// With a transactional leader, the write fails if another worker has claimed access since the read.
+    private func perform(_ decide: @escaping Decision, then: @escaping Completion) {
+        configLog.claimWriteAccess { [self] error in
+            if let error { return then(.failed("fence earlier leaders", error)) }
+            refreshConfig { [self] error in
+                guard error == nil else { return then(error) }
+                guard membership?.isLeader != false else {
+                    return then(
+                        RequestError(409, "The leader changed during the request. Retry it."))
+                }
+                let records: [ConfigRecord]
+                do throws(RequestError) { records = try decide(config) } catch {
+                    return then(error)
+                }
+                guard !records.isEmpty else { return then(nil) }
+                configLog.write(records.map(\.entry)) { [self] error in
+                    if let error { return then(.failed("write to the config topic", error)) }
+                    refreshConfig(then: then)
+                }
+            }
+        }
+    }
+
+    private func renewSessionKeyIfDue() {
+        guard let cluster = configuration.cluster, now >= leader.nextKeyCheck else { return }
+        let time = runtime.loop.wallTime
+        func isDue(_ config: ClusterConfigState) -> Bool {
+            guard let key = config.sessionKey else { return true }
+            return cluster.sessionKeyLifetime.map { time >= key.createdAt + $0 } ?? false
+        }
+        guard isDue(config) else { return }
+        leader.nextKeyCheck = now + .seconds(1)
+        let secret = SharedBytes(
+            (0..<32).map { _ in UInt8(truncatingIfNeeded: runtime.entropy.next()) })
+        changeConfig({ isDue($0) ? [.sessionKey(SessionKey(secret: secret, createdAt: time))] : [] }
+        ) { [log] error in
+            if let error { log.write(.warn, "sessionKeyNotWritten", peer: "", ["cause": error]) }
+        }
+    }
+
+    /// Writes a connector's tasks, on the leader.
+    func writeTasks(_ tasks: [JobSettings], of name: String, then: @escaping Completion) {
+        let decide: Decision = { config throws(RequestError) in
+            guard let connector = config.connectors[name] else { throw .unknownConnector(name) }
+            guard tasks.isEmpty || config.targetState(of: name) != .stopped else {
+                throw RequestError(409, "Connector \(name) is stopped, so it cannot have tasks.")
+            }
+            // A repeated request must not restart the tasks.
+            let isCurrent =
+                tasks == connector.tasks && connector.appliedSettings == connector.settings
+            return isCurrent ? [] : ConfigRecord.tasks(of: name, tasks)
+        }
+        changeConfig(decide, then: then)
+    }
+
+    // MARK: Fencing
+
+    /// Fences the producers of a connector's earlier tasks and records that, on the leader (KIP-618). Concurrent calls
+    /// share one round, because a second round would fence the new tasks.
+    public func fenceEarlierTasks(of name: String, then: @escaping Completion) {
+        leader.fencings[name, default: []].append(then)
+        guard leader.fencings[name]?.count == 1 else { return }
+        let finish: Completion = { [self] error in
+            for waiter in leader.fencings.removeValue(forKey: name) ?? [] { waiter(error) }
+        }
+        changeConfig({ _ in [] }) { [self] error in
+            guard error == nil, let connector = config.connectors[name] else {
+                return finish(error ?? .unknownConnector(name))
+            }
+            guard !connector.isFenced else { return finish(nil) }
+            let record: Decision = { config throws(RequestError) in
+                guard config.connectors[name]?.taskGeneration == connector.taskGeneration else {
+                    throw RequestError(
+                        409, "The tasks of connector \(name) changed while they were being fenced.")
+                }
+                return [.fencing(name, taskCount: connector.tasks.count)]
+            }
+            fence(config.tasksToFence(of: name)[...]) { [self] error in
+                if error == nil { changeConfig(record, then: finish) } else { finish(error) }
+            }
+        }
+    }
+
+    private func fence(_ tasks: ArraySlice<Job>, then: @escaping Completion) {
+        guard let task = tasks.first, let cluster = configuration.cluster else { return then(nil) }
+        var settings = ProducerConfiguration()
+        settings.transactionalID = cluster.transactionalID(of: task)
+        let producer = ClientDriver(cluster.client, producer: settings, runtime: runtime)
+        producer.perform(.initialize) { [self] error in
+            producer.close()
+            if let error { return then(.failed("fence task \(task)", error)) }
+            fence(tasks.dropFirst(), then: then)
+        }
+    }
+
+    /// Completes once an exactly-once source task may create its producer, because all earlier tasks are fenced.
+    public func prepareExactlyOnceTask(_ spec: JobSpec, then: @escaping Completion) {
+        let name = spec.job.connector
+        let check: Completion = { [self] error in
+            if error == nil { checkTaskIsCurrent(spec, then: then) } else { then(error) }
+        }
+        guard config.connectors[name]?.isFenced != true else { return check(nil) }
+        fenceEarlierTasks(of: name) { [self] error in
+            guard let url = error?.forwardURL else { return check(error) }
+            sendToLeader(at: url, "PUT", connector: name, "fence", body: .empty, then: check)
+        }
+    }
+
+    /// Fails if a task has been replaced. A task calls it again after it has initialized its producer, because a
+    /// fencing round before that moment did not affect the producer.
+    public func checkTaskIsCurrent(_ spec: JobSpec, then: @escaping Completion) {
+        refreshConfig { [self] error in
+            let connector = config.connectors[spec.job.connector]
+            let isCurrent = connector?.taskGeneration == spec.version && connector?.isFenced == true
+            then(
+                error
+                    ?? (isCurrent
+                        ? nil : RequestError(409, "Task \(spec.job) has a newer configuration.")))
+        }
+    }
+}

@@ -1,0 +1,309 @@
+public import ClientRuntime
+public import Model
+public import Ports
+public import Telemetry
+
+/// The driver of a worker's state machines. It replays the config and status topics, takes part in the worker group,
+/// and has a `JobRunner` start and stop jobs. It corresponds to Kafka's `DistributedHerder` and `StandaloneHerder`.
+///
+/// A standalone worker is a cluster of one: it is always the leader, has all jobs, and keeps its logs in memory. The
+/// herder is confined to the event loop of its `ClientRuntime`.
+public final class Herder {
+    public typealias Completion = (RequestError?) -> Void
+
+    /// The legal transitions are starting → running → stopping → leaving, and starting → stopping.
+    private enum Phase {
+        case starting
+        case running
+        /// The herder waits for its jobs to stop and for their statuses to be written.
+        case stopping(then: () -> Void)
+        case leaving
+    }
+
+    private static let activityWritesInFlightMax = 100
+
+    public let configuration: HerderConfiguration
+    public private(set) var config = ClusterConfigState()
+    public private(set) var statuses = StatusTable()
+    /// Called with a logger's name and level when a user changes the level on all workers (KIP-976).
+    public var onLoggerLevel: (String, String) -> Void = { _, _ in }
+    /// Called with the time until which the group gives this worker's jobs to no other worker.
+    public var onSessionRenewed: (Instant) -> Void = { _ in }
+
+    let runtime: ClientRuntime
+    let http: any HTTPTransport
+    let log: Log
+    let configLog: any RecordLog
+    let group: GroupDriver?
+    var leader = LeaderState()
+    private let statusLog: any RecordLog
+    private let runner: any JobRunner
+    private var supervisor: JobSupervisor
+    private var phase = Phase.starting
+    private var activities: [Job: TaskActivity] = [:]
+    private var statusWritesInFlight = 0
+    private var isAdvanceDue = false
+    private var timer: TimerID?
+
+    /// - Parameter http: The client for requests to the leader.
+    public init(
+        _ configuration: HerderConfiguration, runner: any JobRunner, runtime: ClientRuntime,
+        http: any HTTPTransport,
+        log: Log
+    ) {
+        (self.configuration, self.runner, self.runtime, self.http, self.log) = (
+            configuration, runner, runtime, http, log
+        )
+        supervisor = JobSupervisor(configuration.restartPolicy)
+        guard let cluster = configuration.cluster else {
+            (configLog, statusLog, group) = (MemoryLog(), MemoryLog(), nil)
+            return
+        }
+        var configTopic = cluster.configTopic
+        configTopic.needsTotalOrder = true
+        let leaderID =
+            cluster.hasTransactionalLeader ? Identifier("connect-cluster-\(cluster.groupID)") : nil
+        configLog = TopicLog(
+            configTopic, client: cluster.client, runtime: runtime, log: log,
+            transactionalID: leaderID)
+        statusLog = TopicLog(
+            cluster.statusTopic, client: cluster.client, runtime: runtime, log: log)
+        group = GroupDriver(cluster, configLog: configLog, runtime: runtime, log: log)
+        group?.onEvent = { [weak self] in self?.scheduleAdvance() }
+    }
+
+    var now: Instant { runtime.loop.now }
+
+    /// The worker's group membership, or nil in standalone mode.
+    public var membership: WorkerMembership? { group?.membership }
+
+    /// The times of the rebalances that this worker has completed, or nil if there was none.
+    public var rebalanceTimes: RebalanceTimes? { group?.rebalanceTimes }
+
+    /// True if the worker has read its topics and has an assignment.
+    public var isReady: Bool {
+        guard case .running = phase else { return false }
+        return group == nil || membership?.assignment != nil
+    }
+
+    /// The error that describes the deletion of the config topic or the status topic, if one was deleted.
+    public var topicDeletion: ClientError? { configLog.deletion ?? statusLog.deletion }
+
+    /// The jobs that this worker should run.
+    public var assignedJobs: Set<Job> {
+        guard case .running = phase else { return [] }
+        return membership?.jobs ?? Set(config.jobs)
+    }
+
+    // MARK: Lifecycle
+
+    /// Reads the internal topics and starts to join the group. An error is permanent, such as a missing ACL.
+    public func start(then: @escaping Completion) {
+        statusLog.start(receive: { [weak self] entry, _ in self?.receivedStatus(entry) }) {
+            [self] error in
+            if let error { return then(.failed("open the status topic", error)) }
+            configLog.start(receive: { [weak self] in self?.receivedConfig($0, at: $1) }) {
+                [self] error in
+                if error == nil, case .starting = phase { phase = .running }
+                scheduleAdvance()
+                then(error.map { .failed("open the config topic", $0) })
+            }
+        }
+    }
+
+    /// Stops all jobs, leaves the group and closes the clients. Call it once.
+    public func stop(then: @escaping () -> Void) {
+        phase = .stopping(then: then)
+        scheduleAdvance()
+    }
+
+    // MARK: Events of jobs
+
+    /// Records that a run has started, paused or resumed.
+    public func runChangedState(_ run: RunID, isPaused: Bool) {
+        supervisor.stateChanged(run, isPaused: isPaused)
+        scheduleAdvance()
+    }
+
+    public func runGeneratedTasks(_ run: RunID, _ tasks: [JobSettings]) {
+        supervisor.tasksGenerated(run, tasks)
+        scheduleAdvance()
+    }
+
+    public func runEnded(_ run: RunID, _ failure: JobFailure?) {
+        activities[run.job] = nil
+        supervisor.ended(run, failure, now: now)
+        scheduleAdvance()
+    }
+
+    /// Adds a task's activity to its status, so that all workers can report it. Each change costs a write to the status
+    /// topic, so the caller limits the rate of calls.
+    public func runChangedActivity(_ run: RunID, _ activity: TaskActivity) {
+        // Writes would accumulate while the status topic is unavailable. The next call repeats the change.
+        guard statusWritesInFlight < Self.activityWritesInFlightMax,
+            activity != activities[run.job] ?? TaskActivity()
+        else { return }
+        activities[run.job] = activity
+        supervisor.invalidateStatus(of: run.job)
+        scheduleAdvance()
+    }
+
+    /// Restarts a job. Returns false if this worker does not have it.
+    public func restartLocally(_ job: Job) -> Bool {
+        scheduleAdvance()
+        return supervisor.restart(job)
+    }
+
+    /// Adds a topic to the list of topics that a task's connector has used (KIP-558).
+    public func track(topic: String, usedBy job: Job) {
+        guard config.contains(job), statuses.topics[job.connector]?.contains(topic) != true else {
+            return
+        }
+        writeStatus([.topic(topic, job, discoveredAt: runtime.loop.wallTime)])
+    }
+
+    public func resetTopics(of connector: String, then: @escaping Completion) {
+        writeStatus(statuses.topicResets(of: connector)) { [statusLog] error in
+            guard error == nil else { return then(error) }
+            statusLog.readToEnd { then($0.map { .failed("read the status topic", $0) }) }
+        }
+    }
+
+    // MARK: Internal topics
+
+    private func receivedConfig(_ entry: LogEntry, at offset: Int64) {
+        let record = ConfigRecord(entry)
+        config.apply(record, at: offset)
+        if record == nil, entry.value != nil { log.warn("configRecordIgnored", ["offset": offset]) }
+        guard case .running = phase else { return }
+        switch record {
+        case .restart(let name, let includesTasks, let onlyFailed):
+            for job in config.jobs(of: name) where includesTasks || !job.isTask {
+                supervisor.restart(job, onlyIfFailed: onlyFailed)
+            }
+        case .connector(let name, nil) where membership?.isLeader != false:
+            // The leader also deletes the statuses, because some jobs may have no worker at the moment.
+            let jobs = statuses.jobs.keys.filter { $0.connector == name }.sorted()
+            writeStatus(jobs.map { .job($0, nil) } + statuses.topicResets(of: name))
+        case .loggerLevel(let name, let level): onLoggerLevel(name, level)
+        case .connector, .task, .commit, .targetState, .fencing, .sessionKey, nil: break
+        }
+        scheduleAdvance()
+    }
+
+    private func receivedStatus(_ entry: LogEntry) {
+        guard let record = StatusRecord(entry) else {
+            return log.write(.warn, "statusRecordIgnored", peer: "")
+        }
+        statuses.apply(record)
+        guard case .job(let job, let status) = record else { return }
+        // A late write of the job's previous worker must not hide the current status. When a group changes to the eager
+        // protocol, that worker releases the job in the current generation.
+        let isStale =
+            status.map {
+                $0.workerID != configuration.workerID
+                    && ($0.generation < generation
+                        || ($0.generation == generation && $0.state == .unassigned))
+            } ?? true
+        guard isStale else { return }
+        supervisor.invalidateStatus(of: job)
+        scheduleAdvance()
+    }
+
+    private var generation: Int32 { membership?.generation ?? 0 }
+
+    private func report(_ job: Job, _ state: JobStatus.State?, trace: String?) {
+        let previous = statuses.jobs[job]
+        if state == .unassigned, let previous, previous.generation > generation { return }
+        let version = config.connectors[job.connector].flatMap { runner.pluginVersion($0.settings) }
+        var status = state.map {
+            JobStatus(
+                $0, trace: trace, workerID: configuration.workerID, generation: generation,
+                version: version)
+        }
+        status?.activity = activities[job] ?? TaskActivity()
+        writeStatus([.job(job, status)]) { [self] error in
+            guard error != nil else { return }
+            runtime.loop.scheduleTimer(at: now + .seconds(1)) { [self] in
+                supervisor.invalidateStatus(of: job)
+                scheduleAdvance()
+            }
+        }
+    }
+
+    private func writeStatus(_ records: [StatusRecord], then: @escaping Completion = { _ in }) {
+        statusWritesInFlight += 1
+        statusLog.write(records.map(\.entry)) { [self] error in
+            if let error { log.write(.warn, "statusWriteFailed", peer: "", ["cause": error]) }
+            statusWritesInFlight -= 1
+            if case .stopping = phase { scheduleAdvance() }
+            then(error.map { .failed("write to the status topic", $0) })
+        }
+    }
+
+    // MARK: Event loop iterations
+
+    func scheduleAdvance() {
+        guard !isAdvanceDue else { return }
+        isAdvanceDue = true
+        runtime.loop.atEndOfIteration { [self] in
+            isAdvanceDue = false
+            advance()
+        }
+    }
+
+    private func advance() {
+        if let timer = timer.take() { runtime.loop.cancelTimer(timer) }
+        if let membership, membership.assignment != nil {
+            onSessionRenewed(membership.sessionEndsAt)
+        }
+        advanceLeaderOperations()
+        switch phase {
+        case .starting: break
+        case .running:
+            let assigned = superviseJobs()
+            group?.advance(config, hasReleasedJobs: supervisor.hasOnly(assigned))
+        case .stopping(let then):
+            superviseJobs()
+            if supervisor.hasOnly([]), statusWritesInFlight == 0 { return leave(then: then) }
+            group?.advance(config, hasReleasedJobs: false)
+        case .leaving: return
+        }
+        let deadline = min(
+            supervisor.nextDeadline(now: now), membership?.nextDeadline(now: now) ?? .distantFuture,
+            leader.operations.first?.deadline ?? .distantFuture)
+        guard deadline != .distantFuture else { return }
+        timer = runtime.loop.scheduleTimer(at: deadline) { [weak self] in self?.scheduleAdvance() }
+    }
+
+    @discardableResult
+    private func superviseJobs() -> Set<Job> {
+        let assigned = assignedJobs
+        let mayStart = config.offset >= membership?.assignment?.configOffset ?? -1
+        for effect in supervisor.reconcile(assigned, config, mayStart: mayStart, now: now) {
+            switch effect {
+            case .start(let run, let spec, let isPaused):
+                runner.start(run, spec, isPaused: isPaused)
+            case .stop(let run): runner.stop(run)
+            case .setPaused(let run, let isPaused): runner.setPaused(run, isPaused)
+            case .report(let job, let state, let trace): report(job, state, trace: trace)
+            case .publishTasks(let name, let tasks):
+                publishTasks(tasks, of: name) { [self] error in
+                    if let error {
+                        log.write(.warn, "taskConfigsNotWritten", peer: name, ["cause": error])
+                    }
+                    supervisor.publicationEnded(of: name, succeeded: error == nil, now: now)
+                    scheduleAdvance()
+                }
+            }
+        }
+        return assigned
+    }
+
+    private func leave(then: @escaping () -> Void) {
+        phase = .leaving
+        configLog.close()
+        statusLog.close()
+        if let group { group.leave(then: then) } else { then() }
+    }
+}

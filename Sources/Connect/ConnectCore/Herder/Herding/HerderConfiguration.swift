@@ -1,0 +1,58 @@
+public import ClientRuntime
+public import Model
+
+/// The settings of a `Herder`.
+public struct HerderConfiguration: Sendable {
+    /// The settings of distributed mode.
+    public struct Cluster: Sendable {
+        /// The URL of a worker that has no REST listener, as in Kafka's dedicated MirrorMaker.
+        public static let noURL = "NOTUSED"
+
+        public var groupID: Identifier
+        public var client: ClientConfiguration
+        public var membership: WorkerMembership.Configuration
+        public var configTopic: InternalTopic
+        public var statusTopic: InternalTopic
+        /// Whether the leader writes the config topic in transactions, which fences earlier leaders (KIP-618).
+        public var hasTransactionalLeader = false
+        /// The age at which the leader replaces the session key, or nil for never.
+        public var sessionKeyLifetime: Duration? = .seconds(3_600)
+        /// The TLS settings of requests to other workers.
+        public var tls = TLSSettings()
+        /// The path segments between the leader's URL and the path of an internal request (KIP-710).
+        public var restPath: [String] = []
+
+        public init(
+            groupID: Identifier, client: ClientConfiguration,
+            membership: WorkerMembership.Configuration,
+            configTopic: InternalTopic, statusTopic: InternalTopic
+        ) {
+            (self.groupID, self.client, self.membership) = (groupID, client, membership)
+            (self.configTopic, self.statusTopic) = (configTopic, statusTopic)
+        }
+
+        /// Returns the transactional ID of a source task's producer.
+        public func transactionalID(of task: Job) -> Identifier { Identifier("\(groupID)-\(task)") }
+    }
+
+    /// The host and port of the worker's REST API, which identify the worker in statuses.
+    public var workerID: String
+    public var restartPolicy = RestartPolicy()
+    /// Nil means standalone mode.
+    public var cluster: Cluster?
+
+    public init(workerID: String, cluster: Cluster?) {
+        (self.workerID, self.cluster) = (workerID, cluster)
+    }
+}
+
+/// The executor of a worker's jobs. The herder calls it on its event loop, so it must not block.
+public protocol JobRunner: AnyObject {
+    /// Starts a run. The runner must eventually call `Herder.runEnded` for it.
+    func start(_ run: RunID, _ spec: JobSpec, isPaused: Bool)
+    /// Stops a run. If the run does not end within a time limit, the runner abandons it and reports that it has ended.
+    func stop(_ run: RunID)
+    func setPaused(_ run: RunID, _ isPaused: Bool)
+    /// Returns the version of the plug-in of a connector with these settings.
+    func pluginVersion(_ settings: JobSettings) -> String?
+}

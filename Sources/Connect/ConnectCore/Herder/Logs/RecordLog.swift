@@ -1,0 +1,48 @@
+public import ClientRuntime
+
+/// An ordered log of keyed records, which a worker replays into its state. It is confined to one event loop.
+public protocol RecordLog: AnyObject {
+    typealias Completion = (ClientError?) -> Void
+
+    /// The error with which reads and writes fail because the log's topic was deleted, or nil if it was not.
+    var deletion: ClientError? { get }
+
+    /// Passes all existing and future records to `receive`, with their offsets. `then` runs after the existing ones.
+    func start(receive: @escaping (LogEntry, Int64) -> Void, then: @escaping Completion)
+    /// Calls `then` once all records that were written before this call have been received.
+    func readToEnd(then: @escaping Completion)
+    /// Fences all other writers, if the log is transactional. It must succeed before `write` is called on such a log.
+    func claimWriteAccess(then: @escaping Completion)
+    /// Appends records. After an error, they may or may not be in the log.
+    func write(_ entries: [LogEntry], then: @escaping Completion)
+    func close()
+}
+
+/// The log of a standalone worker, which delivers each record at once and retains nothing.
+public final class MemoryLog: RecordLog {
+    private var receive: (LogEntry, Int64) -> Void = { _, _ in }
+    private var endOffset: Int64 = 0
+
+    public init() {}
+
+    public var deletion: ClientError? { nil }
+
+    public func start(receive: @escaping (LogEntry, Int64) -> Void, then: @escaping Completion) {
+        self.receive = receive
+        then(nil)
+    }
+
+    public func readToEnd(then: @escaping Completion) { then(nil) }
+
+    public func claimWriteAccess(then: @escaping Completion) { then(nil) }
+
+    public func write(_ entries: [LogEntry], then: @escaping Completion) {
+        for entry in entries {
+            receive(entry, endOffset)
+            endOffset += 1
+        }
+        then(nil)
+    }
+
+    public func close() {}
+}

@@ -1,0 +1,254 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// The connections of a task, and the order in which it merges snapshots with the stream.
+///
+/// A snapshot's rows are written after the transactions that it contains and before all others (decision 0111). The
+/// session can be discarded after any step, and a new one continues at the same position.
+final class CaptureSession {
+    enum Step {
+        /// A message or a row of this size was handled.
+        case handled(bytes: Int)
+        /// Nothing arrived in time.
+        case idle
+    }
+
+    /// The number of streamed transactions that are checked against a new snapshot. A transaction can appear in the WAL
+    /// before it is visible, but only while its connection is still committing.
+    private static let recentTransactionsMax = 8_192
+    private static let snapshotRetryDelay = Duration.milliseconds(100)
+    /// The SQLSTATE with which pgoutput reports a missing publication.
+    private static let undefinedObjectState = "42704"
+
+    let catalog: PostgresCatalog
+    /// Nil with `snapshot.mode=initial_only`.
+    private(set) var stream: PostgresReplicationStream?
+    /// True if the server has requested a status update. During a shutdown, it waits until its WAL is confirmed.
+    var isServerWaiting = false
+
+    private let settings: PostgresSettings
+    private let writer: EventWriter
+    private let context: any TaskContext
+    private let warnings: TaskWarnings
+    private let cancellation: SQLCancellation
+    private let decoder: ChangeDecoder
+    private var message: [UInt8] = []
+    private var recentTransactions: [UInt32] = []
+
+    private var snapshotCatalog: PostgresCatalog?
+    private var snapshotTables: (request: SnapshotRequest, tables: [PostgresCatalog.Table])?
+    private var reader: SnapshotReader?
+    /// True once the stream has reached the place of the reader's rows.
+    private var isReaderDue = false
+    private var nextSnapshotAttempt = Duration.zero
+
+    init(
+        _ settings: PostgresSettings, output: (writer: EventWriter, warnings: TaskWarnings),
+        context: any TaskContext,
+        cancellation: SQLCancellation,
+        position: inout CapturePosition
+    ) throws {
+        self.settings = settings
+        (writer, warnings) = output
+        self.context = context
+        self.cancellation = cancellation
+        let catalog = try PostgresCatalog(
+            settings, warnings: output.warnings, cancellation: cancellation)
+        self.catalog = catalog
+        decoder = ChangeDecoder(
+            settings, output: output,
+            previousCommit: position.commit == .zero ? nil : position.commit,
+            reselector: ColumnReselector(catalog.connection, context: context)
+        ) { try catalog.capturedTable($0, definition: catalog.definition(ofTable: $0.id)) }
+        guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
+
+        let setup = ReplicationSetup(settings: settings, catalog: catalog, warnings: warnings)
+        try setup.checkSlotIsUsable()
+        let replication = try setup.connectForReplication(cancellation: cancellation)
+        try setup.preparePublication(
+            isResuming: position.commit != nil && position.snapshots.first?.kind != .initial)
+        let exported = try setup.prepareSlot(on: replication, position: &position)
+        let start = position.commit ?? .zero
+        if let exported, let request = position.snapshots.first {
+            try beginSnapshot(request, exported: (exported, start))
+        }
+        stream = try setup.startStream(on: replication, from: start)
+        recentTransactions = position.partial.map { [$0.transactionID] } ?? []
+    }
+
+    /// Handles one row of a snapshot or one message of the stream. Waits at most `limit` for it.
+    func step(position: inout CapturePosition, waiting limit: Duration) throws -> Step {
+        if reader == nil, !decoder.isInTransaction, let request = position.snapshots.first,
+            !request.isPaused,
+            context.uptime >= nextSnapshotAttempt
+        {
+            do { try beginSnapshot(request, exported: nil) } catch {
+                try dropSnapshot(after: error, position: &position)
+            }
+        }
+        if let reader,
+            isReaderDue || stream == nil
+                || (!decoder.isInTransaction && position.commit ?? .zero >= reader.watermark)
+        {
+            isReaderDue = true
+            return try readSnapshot(reader, position: &position, waiting: limit)
+        }
+        guard let stream else {
+            try context.sleep(for: limit)
+            return .idle
+        }
+        switch try read(stream, waiting: limit) {
+        case nil: return .idle
+        case .keepAlive(let sent, let requestsReply):
+            if !decoder.isInTransaction { position.commit = max(position.commit ?? .zero, sent) }
+            if requestsReply { isServerWaiting = true }
+        case .data(let lsn):
+            var fields = PgOutputReader(message, from: PostgresReplicationStream.payloadStart)
+            if let id = try decoder.decode(&fields, at: lsn, position: &position) { began(id) }
+            // A signal has changed the request, so the transaction that was opened for it is obsolete.
+            if let reader, reader.request != position.snapshots.first { try abandonSnapshot() }
+        }
+        return .handled(bytes: message.count)
+    }
+
+    /// Copies the progress of the running snapshot into `position`, and shows it in the task's status.
+    func recordProgress(in position: inout CapturePosition) {
+        guard let reader, isReaderDue else { return }
+        guard let progress = reader.progress else {
+            context.log.info("snapshotCompleted", ["kind": reader.request.kind.rawValue])
+            context.reportProgress(nil)
+            context.requestCommit()
+            position.snapshots.removeFirst()
+            (self.reader, snapshotTables) = (nil, nil)
+            if position.snapshots.isEmpty { snapshotCatalog = nil }
+            return
+        }
+        position.snapshots[0] = progress
+        let activity =
+            "\(progress.kind.rawValue) snapshot" + (progress.cursor.map { " of \($0.table)" } ?? "")
+        let total = reader.estimatedRows > 0 ? max(reader.estimatedRows, progress.rows) : nil
+        context.reportProgress(
+            TaskProgress(activity: activity, completed: progress.rows, total: total))
+    }
+
+    private func read(_ stream: PostgresReplicationStream, waiting limit: Duration) throws
+        -> PostgresReplicationStream.Event?
+    {
+        do {
+            return try stream.read(into: &message, waiting: limit)
+        } catch {
+            guard error.sqlState == Self.undefinedObjectState else { throw error }
+            throw ConnectError(
+                .fatal,
+                "The slot has a change from a time when the publication did not exist, and the server cannot decode "
+                    + "it: \(error)",
+                remedy:
+                    "If publication.name has changed, restore it. Otherwise, run SELECT pg_drop_replication_slot("
+                    + "'\(settings[PostgresKeys.slot])'), and reset the connector's offsets for a new snapshot."
+            )
+        }
+    }
+
+    private func began(_ id: UInt32) {
+        if reader?.visibility.contains(id) == false { isReaderDue = true }
+        if recentTransactions.count == 2 * Self.recentTransactionsMax {
+            recentTransactions.removeFirst(Self.recentTransactionsMax)
+        }
+        recentTransactions.append(id)
+    }
+
+    private func readSnapshot(
+        _ reader: SnapshotReader, position: inout CapturePosition, waiting limit: Duration
+    ) throws -> Step {
+        do {
+            switch try reader.step(waiting: limit) {
+            case .row(let bytes): return .handled(bytes: bytes)
+            case .waiting: return .idle
+            case .finished:
+                recordProgress(in: &position)
+                self.reader = nil
+            }
+        } catch {
+            try dropSnapshot(after: error, position: &position)
+        }
+        return .handled(bytes: 0)
+    }
+
+    /// Drops a snapshot that a signal has requested wrongly, because no restart could get past it. Rethrows any other
+    /// error.
+    private func dropSnapshot(after error: any Error, position: inout CapturePosition) throws {
+        let kind = error is MissingPrivilege ? .permission : (error as? SQLError)?.kind
+        guard position.snapshots.first?.kind != .initial, let kind,
+            [.statement, .data, .permission].contains(kind)
+        else { throw error }
+        warnings.set(
+            "snapshotFailed",
+            "A requested snapshot has failed: \(error) Correct the cause, and send the signal again."
+        )
+        position.snapshots.removeFirst()
+        snapshotTables = nil
+        try abandonSnapshot()
+    }
+
+    private func beginSnapshot(_ request: SnapshotRequest, exported: (name: String, lsn: LSN)?)
+        throws
+    {
+        let connection =
+            try snapshotCatalog
+            ?? PostgresCatalog(settings, warnings: warnings, cancellation: cancellation)
+        snapshotCatalog = connection
+        let reader = try SnapshotReader(
+            request, tables: tables(of: request), exported: exported, catalog: connection,
+            output: (settings, writer))
+        // The rows must not be older than an event that has already been written.
+        guard recentTransactions.allSatisfy(reader.visibility.contains) else {
+            nextSnapshotAttempt = context.uptime + Self.snapshotRetryDelay
+            return try abandonSnapshot()
+        }
+        if let changed = try reader.lockTables() {
+            context.log.info("snapshotRepeatedAfterDDL", ["table": changed])
+            (snapshotTables, nextSnapshotAttempt) = (nil, context.uptime + Self.snapshotRetryDelay)
+            return try abandonSnapshot()
+        }
+        recentTransactions.removeAll(keepingCapacity: true)
+        (self.reader, isReaderDue) = (reader, false)
+        try stream?.sendStatus(requestsReply: true)
+    }
+
+    private func abandonSnapshot() throws {
+        reader = nil
+        context.reportProgress(nil)
+        try snapshotCatalog?.connection.executeScript("ROLLBACK")
+    }
+
+    /// Returns the tables that a snapshot reads. The chunks of an incremental snapshot share the list.
+    private func tables(of request: SnapshotRequest) throws -> [PostgresCatalog.Table] {
+        if let (cached, tables) = snapshotTables, cached.signal == request.signal,
+            cached.stopped == request.stopped
+        {
+            return tables
+        }
+        // The snapshot uses the same names for partitioned tables as the stream.
+        let query: SQLStatement = """
+            SELECT to_jsonb(p) ->> 'pubviaroot' = 'true' FROM pg_publication p
+            WHERE pubname = \(settings[PostgresKeys.publication])
+            """
+        let usesRoots =
+            try catalog.connection.rows(query, count: 1).first?[0].isTrue
+            ?? settings[PostgresKeys.publishesViaRoot]
+        let filter = try request.tables(settings)
+        // A partition keeps its own name if the publication does not contain its root.
+        let published =
+            usesRoots ? try catalog.publishedTables(settings[PostgresKeys.publication]) : []
+        let tables = try catalog.tables().filter {
+            try !(usesRoots ? $0.isPartition && !published.contains($0.name) : $0.isPartitioned)
+                && settings.captures($0.name)
+                && filter.accepts($0.name.description)
+        }
+        context.log.info(
+            "snapshotStarted",
+            ["kind": request.kind.rawValue, "tables": tables.count, "rowsDone": request.rows])
+        snapshotTables = (request, tables)
+        return tables
+    }
+}

@@ -1,0 +1,338 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// The conversion of one replication connection's pgoutput messages into events. It advances the position, and skips
+/// the changes that the position already includes.
+final class ChangeDecoder {
+    private struct Transaction {
+        var id: UInt32
+        var source: EventSource
+        /// The place of the latest change in this connection's stream, which may be before the position.
+        var lsn = LSN.zero
+        var count: Int64 = 0
+        /// The events so far, for `provide.transaction.metadata`.
+        var eventCounts: [(table: String, count: Int64)] = []
+    }
+
+    private struct Table {
+        /// Nil if the filters exclude the table.
+        var captured: CapturedTable?
+        var isSignalTable: Bool
+    }
+
+    private let settings: PostgresSettings
+    private let writer: EventWriter
+    private let warnings: TaskWarnings
+    private let reselector: ColumnReselector?
+    private let resolve: (Relation) throws -> CapturedTable
+    private let skipped: Set<EventWriter.Operation>
+    private let skipsUnchanged: Bool
+    private let describesTransactions: Bool
+
+    private var tables: [UInt32: Table] = [:]
+    private var transaction: Transaction?
+    private var previousCommit: LSN?
+    private var (old, new) = (Tuple(), Tuple())
+
+    /// Creates a decoder. `resolve` completes a relation with the catalog's information.
+    init(
+        _ settings: PostgresSettings, output: (writer: EventWriter, warnings: TaskWarnings),
+        previousCommit: LSN?,
+        reselector: ColumnReselector?,
+        resolve: @escaping (Relation) throws -> CapturedTable
+    ) {
+        self.settings = settings
+        (writer, warnings) = output
+        self.reselector = reselector
+        self.previousCommit = previousCommit
+        self.resolve = resolve
+        skipped = Set(
+            settings[PostgresKeys.skippedOperations].compactMap(EventWriter.Operation.init))
+        skipsUnchanged = settings[PostgresKeys.skipsUnchanged]
+        describesTransactions = settings[PostgresKeys.describesTransactions]
+    }
+
+    var isInTransaction: Bool { transaction != nil }
+
+    /// Handles the message at `lsn`. Returns the ID of the transaction that it begins, if any.
+    func decode(_ message: inout PgOutputReader, at lsn: LSN, position: inout CapturePosition)
+        throws -> UInt32?
+    {
+        switch try message.byte() {
+        case "B": return try begin(&message, at: lsn, position: &position)
+        case "C": try commit(&message, position: &position)
+        case "R":
+            let relation = try message.relation()
+            tables[relation.id] = Table(
+                captured: try settings.captures(relation.name) ? resolve(relation) : nil,
+                isSignalTable: relation.name.description == settings.signalTable)
+            let lacksKey =
+                tables[relation.id]?.captured?.identityContainsKey == false
+                && relation.columns.contains(where: \.isInReplicaIdentity)
+            let warning =
+                "The delete events and tombstones of \(relation.name) have a wrong key, because its replica identity "
+                + "lacks a column of the key. Set REPLICA IDENTITY FULL."
+            warnings.set(
+                "keyNotInReplicaIdentity", about: relation.name.description,
+                lacksKey ? warning : nil)
+        case "O":
+            let originLSN = try message.lsn()
+            transaction?.source.origin = (try message.string(), originLSN)
+        case "Y": break
+        case let type: try change(type, &message, at: lsn, position: &position)
+        }
+        return nil
+    }
+
+    private func begin(
+        _ message: inout PgOutputReader, at lsn: LSN, position: inout CapturePosition
+    ) throws -> UInt32 {
+        _ = try message.lsn()
+        let (time, id) = (try message.timestamp(), try message.uint32())
+        transaction = Transaction(
+            id: id,
+            source: EventSource(
+                time: time, transactionID: Int64(id), lsn: lsn, previousCommit: previousCommit))
+        guard position.partial?.transactionID != id else { return id }
+        position.partial = CapturePosition.Partial(transactionID: id)
+        position.time = time
+        if describesTransactions {
+            writer.writeBoundary(id: "\(id):\(lsn.rawValue)", time: time, counts: nil)
+        }
+        return id
+    }
+
+    private func commit(_ message: inout PgOutputReader, position: inout CapturePosition) throws {
+        _ = try (message.byte(), message.lsn())
+        let end = try message.lsn()
+        guard let ended = transaction.take() else { throw PgOutputReader.malformed }
+        if describesTransactions {
+            writer.writeBoundary(
+                id: "\(ended.id):\(end.rawValue)", time: ended.source.time,
+                counts: ended.eventCounts)
+        }
+        previousCommit = end
+        position.commit = end
+        position.partial = nil
+    }
+
+    private func change(
+        _ type: Unicode.Scalar, _ message: inout PgOutputReader, at lsn: LSN,
+        position: inout CapturePosition
+    ) throws {
+        guard let (id, previous, count) = transaction.map({ ($0.id, $0.lsn, $0.count) }) else {
+            guard type == "M" else { throw PgOutputReader.malformed }
+            // A message outside a transaction has the LSN of its end.
+            try logicalMessage(
+                &message,
+                source: EventSource(time: writer.now &* 1_000, lsn: lsn, previousCommit: lsn))
+            previousCommit = lsn
+            position.commit = lsn
+            return
+        }
+        var place = CapturePosition.Partial(
+            transactionID: id, lsn: lsn, count: previous == lsn ? count + 1 : 1)
+        transaction?.lsn = lsn
+        transaction?.count = place.count
+        transaction?.source.lsn = lsn
+        let isNew = position.partial.map { (place.lsn, place.count) > ($0.lsn, $0.count) } ?? true
+        let firstRecord = writer.records.count
+        switch type {
+        case "I", "U", "D":
+            place.messageType = type == "I" ? "INSERT" : type == "U" ? "UPDATE" : "DELETE"
+            let table = try table(message.uint32())
+            guard table.captured != nil || table.isSignalTable else { break }
+            let hasOld = try readTuples(&message, hasNew: type != "D")
+            if let captured = table.captured {
+                try rowChange(type, in: captured, bytes: message.bytes, hasOld: hasOld)
+            }
+            if table.isSignalTable, type == "I", isNew {
+                signal(in: message.bytes, position: &position)
+            }
+        case "T":
+            place.messageType = "TRUNCATE"
+            let count = try message.uint32()
+            _ = try message.byte()
+            for _ in 0..<count {
+                if let table = try table(message.uint32()).captured { truncate(table) }
+            }
+        case "M":
+            place.messageType = "MESSAGE"
+            if let source = transaction?.source { try logicalMessage(&message, source: source) }
+        default: throw PgOutputReader.malformed
+        }
+        // A repeated change is still converted, so that the later events of its transaction keep their numbers.
+        if isNew { position.partial = place } else { writer.records.removeSubrange(firstRecord...) }
+    }
+
+    private func table(_ id: UInt32) throws -> Table {
+        guard let table = tables[id] else { throw PgOutputReader.malformed }
+        return table
+    }
+
+    /// Reads `old` and `new`. Returns whether the message has an old row.
+    private func readTuples(_ message: inout PgOutputReader, hasNew: Bool) throws -> Bool {
+        let hasOld = try message.byte() != "N"
+        guard hasOld || hasNew else { throw PgOutputReader.malformed }
+        if hasOld { try message.read(into: &old) }
+        guard hasNew else { return hasOld }
+        guard try !hasOld || message.byte() == "N" else { throw PgOutputReader.malformed }
+        try message.read(into: &new)
+        guard hasOld, old.cells.count == new.cells.count else { return hasOld }
+        for index in new.cells.indices {
+            if case .unchanged = new.cells[index], case .text = old.cells[index] {
+                new.cells[index] = old.cells[index]
+            }
+        }
+        return hasOld
+    }
+
+    private func rowChange(
+        _ type: Unicode.Scalar, in table: CapturedTable, bytes: [UInt8], hasOld: Bool
+    ) throws {
+        guard type != "U" || !skipped.contains(.update) else { return }
+        let before = hasOld ? try table.row(old, in: bytes, isOld: true) : nil
+        guard type != "D" else { return write(.delete, to: table, rows: (before, nil)) }
+        var bytes = bytes
+        // Outside REPLICA IDENTITY FULL, which has all values, an update has an old row only if it changes the key.
+        let isSuperseded =
+            try type == "U" && !reselect(in: table, bytes: &bytes, changesKey: hasOld)
+        let after = try table.row(new, in: bytes, keepsPlaceholders: !isSuperseded)
+        guard let before, table.identityContainsKey, !before.key.isIdentical(to: after.key) else {
+            if skipsUnchanged, before?.values.isIdentical(to: after.values) == true { return }
+            return write(type == "I" ? .create : .update, to: table, rows: (before, after))
+        }
+        write(
+            .delete, to: table, rows: (before, nil),
+            headers: [Header(ChangeEventHeader.newKey, writer.key(of: after, in: table))])
+        var headers = [Header(ChangeEventHeader.oldKey, writer.key(of: before, in: table))]
+        if isSuperseded {
+            headers.append(
+                Header(ChangeEventHeader.superseded, SchemaAndValue(.boolean, .boolean(true))))
+        }
+        write(.create, to: table, rows: (nil, after), headers: headers)
+    }
+
+    /// Replaces the unchanged TOAST values in `new` that the event needs, and appends their text to `bytes`. Returns
+    /// false if the table no longer has the row.
+    private func reselect(in table: CapturedTable, bytes: inout [UInt8], changesKey: Bool) throws
+        -> Bool
+    {
+        let indexes = table.missingValues(in: new, changesKey: changesKey)
+        guard !indexes.isEmpty, let reselector, let transactionID = transaction?.id else {
+            return true
+        }
+        let columns = table.relation.columns
+        let identity = zip(columns, new.cells).compactMap {
+            column, cell -> (column: String, value: String)? in
+            guard column.isInReplicaIdentity, case .text(let range) = cell else { return nil }
+            return (column.name, bytes[range].string)
+        }
+        switch try reselector.read(
+            indexes.map { columns[$0].name }, ofTable: table.relation.id, identity: identity,
+            after: transactionID)
+        {
+        case .rowDeleted: return false
+        case .values(let values):
+            for (index, value) in zip(indexes, values) {
+                let start = bytes.count
+                bytes += (value.text ?? "").utf8
+                new.cells[index] = value == .null ? .null : .text(start..<bytes.count)
+            }
+        case .unavailable(let cause):
+            let message =
+                "The unchanged TOAST values of an update of \(table.name) cannot be read. \(cause)"
+            guard settings.reselection?.isRequired != true else {
+                throw ConnectError(
+                    .failed, message, remedy: "To continue, set reselect.error.handling.mode=warn.")
+            }
+            warnings.set(
+                "valuesNotReselected", about: table.name.description,
+                "\(message) The event lacks them. REPLICA IDENTITY FULL avoids this.")
+        }
+        return true
+    }
+
+    private func truncate(_ table: CapturedTable) {
+        write(.truncate, to: table, rows: (nil, nil))
+        guard settings.config.properties[PostgresKeys.skippedOperations.name] == nil else { return }
+        warnings.set(
+            "truncateSkipped", about: table.name.description,
+            "The table \(table.name) was truncated, and by default its topic has no event for that. Set "
+                + "skipped.operations=none to capture such events, or skipped.operations=t to accept this."
+        )
+    }
+
+    private func write(
+        _ operation: EventWriter.Operation, to table: CapturedTable,
+        rows: (before: CapturedTable.Row?, after: CapturedTable.Row?), headers: [Header] = []
+    ) {
+        guard !skipped.contains(operation), let source = transaction?.source else { return }
+        let order =
+            describesTransactions ? transactionBlock(counting: table.name.description) : .null
+        writer.write(
+            operation, to: table, rows: rows,
+            blocks: (writer.block(source, table: table.name), order), extraHeaders: headers)
+    }
+
+    /// Counts an event, and returns its `transaction` field.
+    private func transactionBlock(counting table: String) -> Value {
+        guard var current = transaction.take() else { return .null }
+        defer { transaction = current }
+        let index =
+            current.eventCounts.firstIndex { $0.table == table } ?? current.eventCounts.count
+        if index == current.eventCounts.count { current.eventCounts.append((table, 0)) }
+        current.eventCounts[index].count += 1
+        let values: [Value] = [
+            .string("\(current.id):\(current.lsn.rawValue)"),
+            .int64(current.eventCounts.reduce(0) { $0 + $1.count }),
+            .int64(current.eventCounts[index].count),
+        ]
+        return .struct(Struct(EventSchemas.transactionBlock, values: values))
+    }
+
+    private func logicalMessage(_ message: inout PgOutputReader, source: EventSource) throws {
+        _ = try (message.byte(), message.lsn())
+        let (prefix, content) = (try message.string(), try message.sizedRange())
+        guard try settings.messagePrefixes.accepts(prefix) else { return }
+        writer.writeMessage(
+            prefix: prefix, content: Array(message.bytes[content]), source: source,
+            transaction: describesTransactions
+                ? transactionBlock(counting: "LOGICAL_DECODING_MESSAGE") : .null)
+    }
+
+    /// Applies the row in `new`, whose columns are the signal's ID, type and data.
+    private func signal(in bytes: [UInt8], position: inout CapturePosition) {
+        let texts = new.cells.map {
+            if case .text(let range) = $0 { bytes[range].string } else { "" }
+        }
+        do throws(InvalidValue) {
+            guard texts.count == 3 else {
+                throw InvalidValue("The signal table must have the columns id, type and data.")
+            }
+            try position.snapshots.apply(signal: texts[1], data: texts[2], settings: settings)
+            warnings.log.info(
+                "signalReceived", ["id": texts[0], "type": texts[1], "data": texts[2]])
+        } catch {
+            warnings.set(
+                "signalRejected",
+                "The signal \(texts.first?.prefix(100) ?? "") was rejected. \(error.reason)")
+        }
+    }
+}
+
+extension [Value] {
+    /// Compares column values as the database does. The operator `==` treats canonically equivalent texts as equal, and
+    /// NaN as unequal to itself.
+    fileprivate func isIdentical(to other: [Value]) -> Bool {
+        elementsEqual(other) { a, b in
+            switch (a, b) {
+            case (.string(let a), .string(let b)): a.utf8.elementsEqual(b.utf8)
+            case (.array(let a), .array(let b)): a.isIdentical(to: b)
+            case (.float32(let a), .float32(let b)): a == b || (a.isNaN && b.isNaN)
+            case (.float64(let a), .float64(let b)): a == b || (a.isNaN && b.isNaN)
+            default: a == b
+            }
+        }
+    }
+}

@@ -1,0 +1,73 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// The query for TOAST values that an update did not change, and that the WAL therefore lacks (decision 0133).
+///
+/// The table may already have newer values. The stream then has a later event with the same values.
+final class ColumnReselector {
+    enum Outcome {
+        case values([SQLValue])
+        /// A later transaction has deleted the row or changed its key, so the stream has a delete event for it.
+        case rowDeleted
+        /// The values cannot be read, for the reason in these sentences.
+        case unavailable(String)
+    }
+
+    /// A transaction can be in the WAL before other connections see it, for example while it waits for a standby.
+    private static let visibilityTimeout = Duration.seconds(5)
+    private static let visibilityInterval = Duration.milliseconds(10)
+
+    private let connection: PostgresConnection
+    private let context: any TaskContext
+    /// The last transaction that was checked, so that its other rows do not wait again.
+    private var checked: (transactionID: UInt32, isVisible: Bool)?
+
+    init(_ connection: PostgresConnection, context: any TaskContext) {
+        self.connection = connection
+        self.context = context
+    }
+
+    /// Reads `columns` of the row that has the given values in its replica identity.
+    func read(
+        _ columns: [String], ofTable id: UInt32, identity: [(column: String, value: String)],
+        after transactionID: UInt32
+    ) throws -> Outcome {
+        guard try waitUntilVisible(transactionID) else {
+            return .unavailable("The transaction is not yet visible to other connections.")
+        }
+        // The table may have been renamed since the change.
+        let name: SQLStatement = """
+            SELECT CASE relkind WHEN 'p' THEN '' ELSE 'ONLY ' END || oid::regclass FROM pg_class
+            WHERE oid = \(Int64(id))
+            """
+        guard let table = try connection.rows(name, count: 1).first?[0].text else {
+            return .unavailable("The table has been dropped.")
+        }
+        let list = columns.map(SQLProduct.postgres.quoted).joined(separator: ", ")
+        var query: SQLStatement = "SELECT \(sql: list) FROM \(sql: table) WHERE true"
+        for (column, value) in identity {
+            query.append(sql: " AND \(SQLProduct.postgres.quoted(column)) = ")
+            query.append(.text(value))
+        }
+        query.append(sql: " LIMIT 2")
+        do {
+            let rows = try connection.rows(query, count: columns.count)
+            guard rows.count < 2 else { return .unavailable("The row's key is no longer unique.") }
+            return rows.first.map(Outcome.values) ?? .rowDeleted
+        } catch let error as SQLError where [.statement, .data, .permission].contains(error.kind) {
+            return .unavailable(error.description)
+        }
+    }
+
+    private func waitUntilVisible(_ transactionID: UInt32) throws -> Bool {
+        if let checked, checked.transactionID == transactionID { return checked.isVisible }
+        let deadline = context.uptime + Self.visibilityTimeout
+        var isVisible = try connection.visibility().contains(transactionID)
+        while !isVisible, context.uptime < deadline {
+            try context.sleep(for: Self.visibilityInterval)
+            isVisible = try connection.visibility().contains(transactionID)
+        }
+        checked = (transactionID, isVisible)
+        return isVisible
+    }
+}

@@ -1,0 +1,213 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// The queries of PostgreSQL's system catalogs, on a connection of their own.
+final class PostgresCatalog {
+    struct Table {
+        var id: UInt32
+        var name: TableName
+        var isPartitioned: Bool
+        var isPartition: Bool
+        /// True for an unlogged table, which cannot be published.
+        var isUnlogged: Bool
+        /// False if publishing the table makes its UPDATE and DELETE statements fail.
+        var hasReplicaIdentity: Bool
+        var estimatedRows: Int64
+        /// The top of the table's partition tree, or else the table itself.
+        var rootID: UInt32
+    }
+
+    /// The first OID that does not belong to a built-in object.
+    private static let firstUserID: UInt32 = 16_384
+    private static let typeDepthMax = 32
+    /// The SQLSTATEs of a missing table and of a missing column.
+    private static let undefinedObjectStates: [String?] = ["42P01", "42703"]
+
+    let connection: PostgresConnection
+    private let settings: PostgresSettings
+    private let warnings: TaskWarnings
+    private let mapper: TypeMapper
+    private var builtInTypes: [UInt32: PostgresType] = [:]
+
+    init(_ settings: PostgresSettings, warnings: TaskWarnings, cancellation: SQLCancellation) throws
+    {
+        self.settings = settings
+        self.warnings = warnings
+        connection = try PostgresConnection(settings.address, cancellation: cancellation)
+        // A snapshot holds one transaction for as long as it runs. Row security would silently omit rows.
+        try connection.executeScript(
+            "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; SET row_security = off; "
+                + settings[PostgresKeys.initialStatements])
+        let scale = try connection.row("SELECT scale(0::money::numeric)", count: 1)[0].integer ?? 2
+        mapper = TypeMapper(settings, moneyScale: Int32(min(max(scale, 0), 18)))
+    }
+
+    /// Returns all user tables in the order of their names.
+    func tables() throws -> [Table] {
+        let query: SQLStatement = """
+            SELECT c.oid, n.nspname, c.relname, c.relkind = 'p', c.relispartition, c.relpersistence = 'u',
+                c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND
+                    CASE c.relreplident WHEN 'd' THEN i.indisprimary ELSE i.indisreplident END),
+                greatest(c.reltuples, 0)::bigint, coalesce(pg_partition_root(c.oid)::oid, c.oid)
+            FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+            WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't'
+                AND n.nspname NOT IN ('pg_catalog', 'information_schema')
+            """
+        return try connection.rows(query, count: 9).map { row in
+            Table(
+                id: row[0].objectID,
+                name: TableName(schema: row[1].text ?? "", table: row[2].text ?? ""),
+                isPartitioned: row[3].isTrue, isPartition: row[4].isTrue, isUnlogged: row[5].isTrue,
+                hasReplicaIdentity: row[6].isTrue, estimatedRows: min(row[7].integer ?? 0, 1 << 40),
+                rootID: row[8].objectID)
+        }.sorted { $0.name < $1.name }
+    }
+
+    /// Returns the current definition of a table, which is empty if the table has been dropped.
+    func definition(ofTable id: UInt32) throws -> TableDefinition {
+        let columns: SQLStatement = """
+            SELECT attname, atttypid, atttypmod, attnotnull, pg_get_expr(adbin, adrelid)
+            FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+            WHERE attrelid = \(Int64(id)) AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY attnum
+            """
+        let key: SQLStatement = """
+            SELECT attname FROM (
+                SELECT * FROM pg_index
+                WHERE indrelid = \(Int64(id)) AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL
+                ORDER BY indisprimary DESC, indisreplident DESC, indexrelid LIMIT 1) i
+            CROSS JOIN unnest(i.indkey::int2[]) WITH ORDINALITY k(number, place)
+            JOIN pg_attribute ON attrelid = i.indrelid AND attnum = k.number
+            WHERE k.place <= i.indnkeyatts ORDER BY k.place
+            """
+        return try TableDefinition(
+            columns: connection.rows(columns, count: 5).map { row in
+                let column = Relation.Column(
+                    name: row[0].text ?? "", typeID: row[1].objectID,
+                    typeModifier: Int32(clamping: row[2].integer ?? -1))
+                return TableDefinition.Column(
+                    column: column, isRequired: row[3].isTrue, defaultExpression: row[4].text)
+            },
+            key: connection.rows(key, count: 1).compactMap { $0[0].text })
+    }
+
+    func capturedTable(_ relation: Relation, definition: TableDefinition) throws -> CapturedTable {
+        try CapturedTable(
+            relation, definition: definition, types: relation.columns.map { try type($0.typeID) },
+            mapper: mapper,
+            environment: (settings, warnings))
+    }
+
+    /// Locks a table against DDL until the transaction ends. Returns false if the table has been dropped, renamed or
+    /// rewritten since the transaction's snapshot, or has lost a column. The transaction may then be aborted.
+    func lockIfUnchanged(_ table: Table) throws -> Bool {
+        // The rows of the catalogs belong to the snapshot, whereas the functions see the current state.
+        // has_column_privilege fails for a column that no longer exists.
+        let id = Int64(table.id)
+        let query: SQLStatement = """
+            SELECT to_regclass(\(table.name.sql)) = \(id)::oid
+                    AND relfilenode = coalesce(pg_relation_filenode(c.oid), 0),
+                (SELECT count(has_column_privilege(attrelid, attname, 'SELECT')) FROM pg_attribute
+                    WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped)
+            FROM pg_class c
+            WHERE c.oid = ANY (ARRAY(SELECT relid::oid FROM pg_partition_tree(\(id)::oid)) || \(id)::oid)
+            """
+        do {
+            // LOCK TABLE would need a privilege for the whole table, rather than for the captured columns.
+            try reading(table) {
+                try connection.executeScript("SELECT FROM \(table.relationSQL) LIMIT 0")
+            }
+            let rows = try connection.rows(query, count: 2)
+            return !rows.isEmpty && rows.allSatisfy { $0[0].isTrue }
+        } catch let error as SQLError where Self.undefinedObjectStates.contains(error.sqlState) {
+            return false
+        }
+    }
+
+    /// Runs a statement that reads a table, and names the privileges that it needs if the server denies it.
+    func reading(_ table: Table, _ statement: () throws -> Void) throws {
+        try settings.address.explainingPermissionErrors(in: statement) { user in
+            "Run GRANT USAGE ON SCHEMA \(SQLProduct.postgres.quoted(table.name.schema)) TO \(user); "
+                + "GRANT SELECT ON \(table.name.sql) TO \(user). A table with row-level security also needs "
+                + "ALTER ROLE \(user) BYPASSRLS."
+        }
+    }
+
+    /// Returns the names under which a publication reports changes.
+    func publishedTables(_ publication: String) throws -> Set<TableName> {
+        let query: SQLStatement =
+            "SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = \(publication)"
+        return Set(
+            try connection.rows(query, count: 2).map {
+                TableName(schema: $0[0].text ?? "", table: $0[1].text ?? "")
+            })
+    }
+
+    /// Returns the end of the durable WAL, which is as far as a replication stream can get.
+    func walPosition() throws -> LSN {
+        let query: SQLStatement =
+            "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END"
+        return try connection.row(query, count: 1)[0].lsn ?? .zero
+    }
+
+    /// User types are not cached, because an enum can gain labels.
+    private func type(_ id: UInt32, depth: Int = 0) throws -> PostgresType {
+        if let type = builtInTypes[id] { return type }
+        let query: SQLStatement = """
+            SELECT typname, typbasetype, typtypmod, CASE WHEN typcategory = 'A' THEN typelem ELSE 0 END,
+                CASE WHEN typtype = 'e' THEN coalesce((SELECT string_agg(enumlabel, ',' ORDER BY enumsortorder)
+                    FROM pg_enum WHERE enumtypid = t.oid), '') END
+            FROM pg_type t WHERE oid = \(Int64(id))
+            """
+        // The values of a type that has been dropped since the change are still available as text.
+        guard depth < Self.typeDepthMax, let row = try connection.rows(query, count: 5).first else {
+            return PostgresType(name: "text")
+        }
+        if row[1].objectID != 0 {
+            let base = try type(row[1].objectID, depth: depth + 1)
+            let modifier = max(Int32(clamping: row[2].integer ?? -1), base.modifier)
+            return PostgresType(
+                name: base.name, modifier: modifier, element: base.element, labels: base.labels)
+        }
+        // The vector types of the system catalogs are arrays with another text format.
+        let name = row[0].text ?? ""
+        let isArray = row[3].objectID != 0 && name.hasPrefix("_")
+        let type = PostgresType(
+            name: name, element: isArray ? try type(row[3].objectID, depth: depth + 1) : nil,
+            labels: row[4].text)
+        if id < Self.firstUserID { builtInTypes[id] = type }
+        return type
+    }
+}
+
+extension PostgresConnection {
+    /// Runs a query, and checks that its rows have `count` columns.
+    func rows(_ query: SQLStatement, count: Int) throws -> [[SQLValue]] {
+        let rows = try rows(query)
+        guard rows.allSatisfy({ $0.count == count }) else { throw Self.unexpectedResult }
+        return rows
+    }
+
+    /// Runs a query that returns one row with `count` columns.
+    func row(_ query: SQLStatement, count: Int) throws -> [SQLValue] {
+        guard let row = try rows(query, count: count).first else { throw Self.unexpectedResult }
+        return row
+    }
+
+    /// Returns the transactions whose changes the connection sees.
+    func visibility() throws -> SnapshotVisibility {
+        let text = try row("SELECT txid_current_snapshot()", count: 1)[0].text
+        guard let visibility = text.flatMap(SnapshotVisibility.init) else {
+            throw Self.unexpectedResult
+        }
+        return visibility
+    }
+
+    static let unexpectedResult = ConnectError(
+        .failed, "The server returned an unexpected result.",
+        remedy: "Check that it is PostgreSQL 12 or later.")
+}
+
+extension SQLValue {
+    var objectID: UInt32 { UInt32(truncatingIfNeeded: integer ?? 0) }
+    var lsn: LSN? { text.flatMap(LSN.init(text:)) }
+}

@@ -1,0 +1,78 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// The comparison of the filters, the tables and the publication. PostgreSQL reports no error if they disagree: the
+/// stream merely lacks the changes.
+struct PublicationCheck {
+    private typealias Keys = PostgresKeys
+
+    private static let namesMax = 10
+
+    let settings: PostgresSettings
+    let catalog: PostgresCatalog
+    let warnings: TaskWarnings
+
+    /// Sets or removes the warnings.
+    func run() throws {
+        let tables = try catalog.tables()
+        let captured = try tables.filter { try settings.captures($0.name) }
+        let unmatched = try settings[Keys.tablesIncluded].texts(
+            matchingNoneOf: captured.map(\.name.description))
+        if captured.isEmpty {
+            warnings.set(
+                "noTableCaptured",
+                "No table of the database \(settings[Keys.database]) matches the filters, so the connector "
+                    + "captures nothing. Check schema.include.list and table.include.list, whose patterns must "
+                    + "match schema.table.")
+        } else {
+            set("noTableCaptured", names: unmatched) {
+                "These patterns of table.include.list match no captured table: \($0). A pattern must match "
+                    + "schema.table. Check whether the table has been renamed or dropped."
+            }
+        }
+        guard settings[Keys.snapshotMode] != .initialOnly else { return }
+        let publication = settings[Keys.publication]
+        let published = try catalog.publishedTables(publication)
+        set("tablesNotPublished", names: Self.names(of: captured, missingFrom: published)) {
+            "The changes of these tables are not captured, because the publication \(publication) lacks them: "
+                + "\($0). Add them with ALTER PUBLICATION, and request a snapshot of them. For a partitioned table, "
+                + "include its partitions in the filters, or set publish_via_partition_root on the publication."
+        }
+        let query: SQLStatement =
+            "SELECT 1 FROM pg_publication WHERE pubname = \(publication) AND (pubupdate OR pubdelete)"
+        let needsIdentity = try !catalog.connection.rows(query, count: 1).isEmpty
+        let keyless = tables.filter {
+            needsIdentity && !$0.hasReplicaIdentity && !$0.isPartitioned
+                && published.contains($0.name)
+        }
+        set("publishedTableHasNoReplicaIdentity", names: keyless.map(\.name.description)) {
+            "PostgreSQL rejects UPDATE and DELETE statements for these tables, because they are published and "
+                + "have no replica identity: \($0). Add a primary key, or set REPLICA IDENTITY FULL."
+        }
+    }
+
+    /// Returns a list for a message, which omits the names after the first few.
+    static func list(_ names: [String]) -> String {
+        names.prefix(namesMax).joined(separator: ", ")
+            + (names.count > namesMax ? " and \(names.count - namesMax) more" : "")
+    }
+
+    private func set(_ event: String, names: [String], text: (_ list: String) -> String) {
+        warnings.set(event, names.isEmpty ? nil : text(Self.list(names)))
+    }
+
+    /// The changes of a partitioned table have either its own name or those of its partitions.
+    private static func names(
+        of captured: [PostgresCatalog.Table], missingFrom published: Set<TableName>
+    )
+        -> [String]
+    {
+        let streamed = captured.filter { published.contains($0.name) }
+        let viaRoot = Set(streamed.filter(\.isPartitioned).map(\.rootID))
+        let viaPartitions = Set(streamed.filter(\.isPartition).map(\.rootID))
+        return captured.filter {
+            !published.contains($0.name) && !($0.isPartition && viaRoot.contains($0.rootID))
+                && !($0.isPartitioned && viaPartitions.contains($0.rootID))
+        }.map(\.name.description)
+    }
+}

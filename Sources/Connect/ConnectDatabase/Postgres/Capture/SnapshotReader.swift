@@ -1,0 +1,210 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// One read-only transaction that reads the remaining rows of a snapshot, or one chunk of an incremental snapshot.
+///
+/// It holds one row back, to mark the last row of each table and to report where a restart must continue.
+final class SnapshotReader {
+    enum Step {
+        /// A row of this size was read.
+        case row(bytes: Int)
+        case waiting
+        /// The chunk or the whole snapshot has been read, and the transaction has ended.
+        case finished
+    }
+
+    /// A table that is being read.
+    private final class Scan {
+        let table: CapturedTable
+        /// The positions in tuples of the columns by which the rows are ordered.
+        let keyIndexes: [Int]
+        /// The number of rows after which the chunk ends.
+        var limit: Int?
+        /// The names and types of the key's columns, for `SnapshotRequest.Cursor`.
+        var keyColumns: [String] = []
+        var count = 0
+        /// The `source` field, which is the same for most rows.
+        var block: (marker: SnapshotMarker, value: Value)?
+
+        init(table: CapturedTable, keyIndexes: [Int]) {
+            self.table = table
+            self.keyIndexes = keyIndexes
+        }
+    }
+
+    private struct Line {
+        var bytes: [UInt8] = []
+        var tuple = Tuple()
+        var scan: Scan?
+        var isFirstInTable = false
+
+        mutating func parse() { tuple.parse(copyLine: &bytes) }
+    }
+
+    let visibility: SnapshotVisibility
+    /// The stream has delivered every transaction of `visibility` once it has reached this position.
+    let watermark: LSN
+    /// The request as it was when the transaction began.
+    let request: SnapshotRequest
+    /// The estimated number of rows of the whole snapshot.
+    let estimatedRows: Int64
+
+    private let catalog: PostgresCatalog
+    private let settings: PostgresSettings
+    private let writer: EventWriter
+    private let firstTable: TableName?
+    private var source: EventSource
+    private var remaining: ArraySlice<PostgresCatalog.Table>
+    private var scan: Scan?
+    private var (held, incoming) = (Line(), Line())
+    private var rows: Int64
+
+    /// Begins the transaction.
+    ///
+    /// - Parameter exported: the snapshot of a new slot, and the position at which the slot's stream starts.
+    /// - Parameter tables: the tables of the request, in the order of their names.
+    init(
+        _ request: SnapshotRequest, tables: [PostgresCatalog.Table],
+        exported: (name: String, lsn: LSN)?,
+        catalog: PostgresCatalog, output: (settings: PostgresSettings, writer: EventWriter)
+    ) throws {
+        self.request = request
+        self.catalog = catalog
+        (settings, writer) = output
+        rows = request.rows
+        firstTable = tables.first?.name
+        estimatedRows = tables.reduce(0) { $0 + $1.estimatedRows }
+        remaining = tables.drop { table in request.cursor.map { table.name < $0.table } ?? false }
+        let connection = catalog.connection
+        let adoption =
+            exported.map { "; SET TRANSACTION SNAPSHOT \(SQLProduct.postgres.literal($0.name))" }
+            ?? ""
+        try connection.executeScript("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" + adoption)
+        visibility = try connection.visibility()
+        watermark = try exported?.lsn ?? catalog.walPosition()
+        source = EventSource(
+            time: writer.now &* 1_000, transactionID: visibility.next, lsn: watermark)
+    }
+
+    /// Locks the tables that this transaction reads. Returns one that DDL has changed since the transaction began, if
+    /// there is any. The transaction is then unusable, because a rewritten table appears empty in it.
+    func lockTables() throws -> TableName? {
+        try remaining.prefix(request.kind == .incremental ? 1 : .max).first {
+            try !catalog.lockIfUnchanged($0)
+        }?.name
+    }
+
+    /// The request with the progress up to the last written event, or nil if no rows remain.
+    var progress: SnapshotRequest? {
+        var progress = request
+        progress.rows = rows
+        if let scan = held.scan {
+            let key = scan.keyIndexes.map {
+                if case .text(let range) = held.tuple.cells[$0] {
+                    held.bytes[range].string
+                } else {
+                    ""
+                }
+            }
+            progress.cursor = SnapshotRequest.Cursor(
+                table: scan.table.name, key: key, keyColumns: scan.keyColumns)
+        } else if let name = scan?.table.name ?? remaining.first?.name {
+            if name != request.cursor?.table {
+                progress.cursor = SnapshotRequest.Cursor(table: name)
+            }
+        } else {
+            return nil
+        }
+        return progress
+    }
+
+    /// Reads one row and writes the event of the previous one. Waits at most `limit` for the server.
+    func step(waiting limit: Duration) throws -> Step {
+        guard let scan else { return try startNextTable() }
+        switch try catalog.connection.readCopyData(into: &incoming.bytes, waiting: limit) {
+        case .pending: return .waiting
+        case .ended:
+            self.scan = nil
+            return request.kind == .incremental
+                ? try finish(writesHeldRow: scan.count <= scan.limit ?? .max) : .row(bytes: 0)
+        case .message:
+            incoming.parse()
+            // The query ends with an extra column, because a row without columns would look like one empty text.
+            guard incoming.tuple.cells.popLast() != nil,
+                scan.keyIndexes.allSatisfy({ $0 < incoming.tuple.cells.count })
+            else { throw PostgresConnection.unexpectedResult }
+            incoming.scan = scan
+            incoming.isFirstInTable = scan.count == 0
+            scan.count += 1
+            try writeHeldRow(ending: incoming.isFirstInTable ? .lastInTable : nil)
+            swap(&held, &incoming)
+            return .row(bytes: held.bytes.count)
+        }
+    }
+
+    private func writeHeldRow(ending: SnapshotMarker?) throws {
+        guard let scan = held.scan else { return }
+        let isFirst = rows == 0 && scan.table.name == firstTable
+        let marker: SnapshotMarker =
+            if request.kind == .incremental {
+                .incremental
+            } else if isFirst && ending != .last {
+                .first
+            } else {
+                ending ?? (held.isFirstInTable ? .firstInTable : .middle)
+            }
+        if scan.block?.marker != marker {
+            source.marker = marker
+            scan.block = (marker, writer.block(source, table: scan.table.name))
+        }
+        let row = try scan.table.row(held.tuple, in: held.bytes)
+        writer.write(
+            .read, to: scan.table, rows: (nil, row), blocks: (scan.block?.value ?? .null, .null))
+        rows += 1
+        held.scan = nil
+    }
+
+    /// A full chunk has one row more than it writes, which is the start of the next chunk.
+    private func finish(writesHeldRow: Bool) throws -> Step {
+        if writesHeldRow { try writeHeldRow(ending: .last) }
+        try catalog.connection.executeScript("COMMIT")
+        return .finished
+    }
+
+    private func startNextTable() throws -> Step {
+        guard let table = remaining.first else { return try finish(writesHeldRow: true) }
+        let definition = try catalog.definition(ofTable: table.id)
+        var relation = Relation(
+            id: table.id, name: table.name, columns: definition.columns.map(\.column))
+        let order = definition.orderingKey
+        let needed =
+            try CapturedTable.key(of: relation, definition: definition, settings: settings) + order
+        relation.columns = try relation.columns.filter {
+            try needed.contains($0.name) || settings.columns.accepts("\(table.name).\($0.name)")
+        }
+        let names = relation.columns.map(\.name)
+        let query = try SnapshotQuery(
+            table: table, request: request, settings: settings, connection: catalog.connection)
+        let isOrdered = order.allSatisfy(query.provides)
+        let scan = Scan(
+            table: try catalog.capturedTable(relation, definition: definition),
+            keyIndexes: isOrdered ? order.compactMap(names.firstIndex) : [])
+        if request.kind == .incremental, !scan.keyIndexes.isEmpty {
+            scan.limit = settings[PostgresKeys.chunkSize]
+        }
+        scan.keyColumns = scan.keyIndexes.map { "\(names[$0]):\(relation.columns[$0].typeID)" }
+        // If the key has changed since the cursor was stored, the rows have another order, and the table starts again.
+        let start =
+            request.cursor.flatMap {
+                $0.table == table.name && $0.keyColumns == scan.keyColumns ? $0.key : nil
+            } ?? []
+        // The extended protocol allows only one statement, so a filter cannot end the read-only transaction.
+        let copy = query.copy(
+            columns: names, order: isOrdered ? order : [], from: start,
+            limit: scan.limit.map { $0 + 1 })
+        try catalog.reading(table) { _ = try catalog.connection.start(SQLStatement(sql: copy)) }
+        self.scan = scan
+        remaining.removeFirst()
+        return .row(bytes: 0)
+    }
+}

@@ -1,0 +1,99 @@
+internal import ConnectAPI
+
+/// The properties of a table that only the catalog has. They may be newer than a change that is being decoded.
+struct TableDefinition {
+    struct Column {
+        var column: Relation.Column
+        var isRequired: Bool
+        var defaultExpression: String?
+    }
+
+    /// The columns, except for generated ones, which pgoutput omits.
+    var columns: [Column] = []
+    /// The columns of the primary key, or else of the replica identity or of another unique index.
+    var key: [String] = []
+
+    subscript(name: String) -> Column? { columns.first { $0.column.name == name } }
+
+    /// The columns by which a snapshot can order the rows and resume. It is empty if there are none.
+    var orderingKey: [String] { key.allSatisfy { self[$0]?.isRequired == true } ? key : [] }
+}
+
+/// A column that appears in keys or values, with its conversion.
+struct CapturedColumn {
+    /// The position in tuples.
+    let index: Int
+    let name: String
+    var schema: Schema
+    let decoder: ValueDecoder
+    /// The value of a required column that an old row lacks.
+    let fallback: Value
+    /// The value of an unchanged TOAST column.
+    let placeholder: Value?
+    private(set) var redaction: PostgresSettings.Redaction?
+
+    init(
+        index: Int, definition: TableDefinition.Column, type: PostgresType,
+        mapping: TypeMapper.Mapping, marker: [UInt8]
+    ) {
+        self.index = index
+        name = definition.column.name
+        decoder = mapping.decoder
+        schema = mapping.schema.modified { builder in
+            builder.isOptional = !definition.isRequired
+            guard let expression = definition.defaultExpression else { return }
+            builder.defaultValue = mapping.decoder.defaultValue(
+                expression: expression, type: type, schema: mapping.schema)
+        }
+        fallback = definition.isRequired ? decoder.fallback(schema: schema) : .null
+        placeholder = ValueDecoder.placeholder(marker, schema: schema)
+    }
+
+    /// Masks or hashes the column if it holds text, or truncates it if it holds text or bytes.
+    mutating func apply(_ redaction: PostgresSettings.Redaction) {
+        switch redaction {
+        case .mask, .hash:
+            guard schema.kind == .string else { return }
+            schema = schema.modified { $0.setParameter("masked", "true") }
+        case .truncate(let length):
+            guard schema.kind == .string || (schema.kind == .bytes && schema.name == nil) else {
+                return
+            }
+            schema = schema.modified { $0.setParameter("truncateLength", String(length)) }
+        }
+        self.redaction = redaction
+    }
+
+    /// Adds the SQL type to the schema's parameters.
+    mutating func describe(_ type: PostgresType, modifier: Int32) {
+        var sizes: [Int32] = []
+        if type.name == "numeric", let (precision, scale) = TypeMapper.precisionAndScale(modifier) {
+            sizes = [precision, scale]
+        } else if ["varchar", "bpchar"].contains(type.name), modifier >= 4 {
+            sizes = [modifier - 4, 0]
+        }
+        schema = schema.modified { [name] builder in
+            builder.setParameter("__debezium.source.column.type", type.name.uppercased())
+            for (parameter, size) in zip(["length", "scale"], sizes) {
+                builder.setParameter("__debezium.source.column.\(parameter)", String(size))
+            }
+            builder.setParameter("__debezium.source.column.name", name)
+        }
+    }
+}
+
+extension PostgresSettings.Redaction {
+    /// True if the result for a placeholder would look like the result for a real value.
+    var dependsOnValue: Bool { if case .mask = self { false } else { true } }
+
+    func apply(to value: Value) throws -> Value {
+        switch (self, value) {
+        case (.hash(let hash), .string(let text)): .string(try hash.hash(text))
+        case (.mask(let length), _): .string(String(repeating: "*", count: length))
+        case (.truncate(let length), .string(let text)):
+            .string(String(text.unicodeScalars.prefix(length)))
+        case (.truncate(let length), .bytes(let bytes)): .bytes(Array(bytes.prefix(length)))
+        case (.truncate, _), (.hash, _): value
+        }
+    }
+}

@@ -1,0 +1,192 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// The task of `PostgresConnector`. It forms batches, stores offsets, confirms them to the server, and reconnects.
+///
+/// The slot never gets ahead of the stored offset, because only `commit` advances it.
+final class PostgresSourceTask: SourceTask {
+    private typealias Keys = PostgresKeys
+
+    private static let pollTimeout = Duration.milliseconds(500)
+    /// The wait for more input once a batch has events. Sleeping lets the socket collect many messages for one read.
+    private static let linger = Duration.milliseconds(3)
+    private static let lingersMax = 4
+    /// The limit on the database bytes of one poll, including those of ignored changes.
+    private static let batchBytesMax = 1 << 20
+    /// The time between checks of the publication, in units of `status.update.interval.ms`. The default is a minute.
+    private static let idleIntervalsPerCheck = 6
+
+    private let settings: PostgresSettings
+    private let context: any SourceTaskContext
+    private let writer: EventWriter
+    private let warnings: TaskWarnings
+    private let cancellation = SQLCancellation()
+    private let batchSize: Int
+    private let idleInterval: Duration
+    private let heartbeatInterval: Duration
+
+    private var session: CaptureSession?
+    private var position: CapturePosition
+    /// The position in the latest offset that `poll` has returned, and the time of that call.
+    private var reported: (position: CapturePosition?, time: Duration) = (nil, .zero)
+    /// The position in the latest offset that the worker has stored.
+    private var stored: LSN?
+    private var nextHeartbeat = Duration.zero
+    private var nextPublicationCheck = Duration.zero
+    private var consecutiveFailures = 0
+
+    init(_ settings: PostgresSettings, context: any SourceTaskContext) throws(ConnectError) {
+        self.settings = settings
+        self.context = context
+        writer = EventWriter(settings)
+        warnings = TaskWarnings(context)
+        if !settings.warnings.isEmpty {
+            warnings.set("settingsIgnored", settings.warnings.joined(separator: " "))
+        }
+        batchSize = settings[Keys.batchSize]
+        idleInterval = settings[Keys.idleInterval]
+        heartbeatInterval = settings[Keys.heartbeatInterval]
+        let offset = try context.offset(for: writer.partition)
+        position = try offset.map(CapturePosition.init) ?? CapturePosition()
+        stored = position.commit
+        let isUnfinished = position.snapshots.contains { $0.kind == .initial }
+        switch settings[Keys.snapshotMode] {
+        case .noData, .never: position.snapshots.removeAll { $0.kind == .initial }
+        case .initialOnly: if offset == nil { position.snapshots = [SnapshotRequest(.initial)] }
+        case let mode where (mode == .always || position.commit == nil) && !isUnfinished:
+            position.snapshots.insert(SnapshotRequest(.initial), at: 0)
+        case .initial, .always, .whenNeeded, .exported: break
+        }
+    }
+
+    func poll() throws(ConnectError) -> [SourceRecord] {
+        do throws(ConnectError) {
+            try context.interruption.cancelling(cancellation) { try fillBatch() }
+            consecutiveFailures = 0
+        } catch {
+            // A step changes the events and the position together, so both stay valid for the next session.
+            session?.recordProgress(in: &position)
+            session = nil
+            guard error.isRetriable else { throw error }
+            consecutiveFailures += 1
+            let limit = settings[Keys.retriesMax]
+            guard limit < 0 || consecutiveFailures <= limit else {
+                throw ConnectError(.failed, error.message, remedy: error.remedy)
+            }
+            if writer.records.isEmpty { throw error }
+            context.log.warn("databaseConnectionLost", ["error": error])
+        }
+        return finishBatch()
+    }
+
+    private func fillBatch() throws {
+        writer.now = context.currentTimeMillis
+        let session = try session ?? connect()
+        try session.stream?.keepAlive()
+        try sendHeartbeatIfDue(session)
+        try checkPublicationIfDue(session)
+        let deadline = context.uptime + Self.pollTimeout
+        var (bytes, lingers, wait) = (0, 0, Duration.zero)
+        while writer.records.count < batchSize, bytes < Self.batchBytesMax {
+            if case .handled(let size) = try session.step(position: &position, waiting: wait) {
+                if wait > .zero { writer.now = context.currentTimeMillis }
+                // Steps without data, such as the start of a table, involve queries and must not run unchecked.
+                if session.isServerWaiting || (size == 0 && context.uptime >= deadline) { break }
+                (bytes, wait) = (bytes + size, .zero)
+            } else if writer.records.isEmpty {
+                wait = deadline - context.uptime
+                guard wait > .zero else { break }
+            } else {
+                guard lingers < Self.lingersMax else { break }
+                lingers += 1
+                try context.sleep(for: Self.linger)
+            }
+        }
+        session.recordProgress(in: &position)
+    }
+
+    private func connect() throws -> CaptureSession {
+        let session = try CaptureSession(
+            settings, output: (writer, warnings), context: context, cancellation: cancellation,
+            position: &position)
+        context.log.info("captureStarted", ["lsn": position.commit ?? .zero])
+        self.session = session
+        try confirmStoredPosition()
+        return session
+    }
+
+    /// The check repeats, because tables are created, renamed and dropped without any message in the stream.
+    private func checkPublicationIfDue(_ session: CaptureSession) throws {
+        guard context.uptime >= nextPublicationCheck else { return }
+        try PublicationCheck(settings: settings, catalog: session.catalog, warnings: warnings).run()
+        nextPublicationCheck =
+            context.uptime + max(idleInterval * Self.idleIntervalsPerCheck, .seconds(1))
+    }
+
+    private func sendHeartbeatIfDue(_ session: CaptureSession) throws {
+        guard heartbeatInterval > .zero, context.uptime >= nextHeartbeat else { return }
+        let query = settings[Keys.heartbeatQuery]
+        if !query.isEmpty { try session.catalog.connection.executeScript(query) }
+        writer.writeHeartbeat()
+        nextHeartbeat = context.uptime + heartbeatInterval
+    }
+
+    /// Returns the events with the offset of their end. Without events, it occasionally returns only the offset, which
+    /// lets the server remove WAL although no captured table changes.
+    private func finishBatch() -> [SourceRecord] {
+        let isUrgent = session?.isServerWaiting == true
+        session?.isServerWaiting = false
+        let isDue =
+            isUrgent || position.snapshots != reported.position?.snapshots
+            || context.uptime - reported.time >= idleInterval
+        guard !writer.records.isEmpty || (isDue && position != reported.position) else { return [] }
+        if isUrgent || reported.position == nil { context.requestCommit() }
+        reported = (position, context.uptime)
+        var records: [SourceRecord] = []
+        records.reserveCapacity(writer.records.count + 1)
+        swap(&records, &writer.records)
+        records.append(
+            SourceRecord(
+                sourcePartition: writer.partition, sourceOffset: position.offset, record: nil))
+        return records
+    }
+
+    func keepAlive() throws(ConnectError) { try updateStatus { try session?.stream?.keepAlive() } }
+
+    func commit(_ offsets: [SourcePartition: SourceOffset]) throws(ConnectError) {
+        stored = LSN(offsets[writer.partition]?["lsn_commit"]) ?? stored
+        try updateStatus(confirmStoredPosition)
+    }
+
+    private func confirmStoredPosition() throws {
+        // After a gap, the stored offset may belong to another history of the server, and be ahead of the position.
+        guard let stored, stored <= position.commit ?? .zero, settings[Keys.flushMode] != .manual,
+            settings[Keys.flushesLSN]
+        else { return }
+        try session?.stream?.confirm(stored)
+    }
+
+    /// Sends a status update. After a connection failure, the next poll reconnects and repeats it.
+    private func updateStatus(_ send: () throws -> Void) throws(ConnectError) {
+        do { try context.interruption.cancelling(cancellation, during: send) } catch {
+            session = nil
+            guard error.isRetriable || error.kind == .interrupted else { throw error }
+            if error.isRetriable { context.log.warn("databaseConnectionLost", ["error": error]) }
+        }
+    }
+
+    func stop() {
+        session = nil
+        guard settings[Keys.dropsSlot] else { return }
+        do {
+            var address = settings.address
+            address.timeout = address.connectTimeout
+            address.postgresOptions["replication"] = "database"
+            try PostgresConnection(address, cancellation: SQLCancellation())
+                .executeScript("DROP_REPLICATION_SLOT \"\(settings[Keys.slot])\" WAIT")
+        } catch {
+            context.log.error(
+                "replicationSlotNotDropped", ["slot": settings[Keys.slot], "error": error])
+        }
+    }
+}

@@ -1,0 +1,29 @@
+internal import ConnectAPI
+
+/// The settings of Debezium's `ReselectColumnsPostProcessor`, which is the only supported entry of `post.processors`.
+struct ReselectSettings {
+    static let name = "post.processors"
+    private static let className = "io.debezium.processors.reselect.ReselectColumnsPostProcessor"
+
+    /// The columns, as `schema.table:column`, whose unchanged TOAST values are read from the table.
+    let columns: NameFilter
+    /// Whether the task fails if the values cannot be read.
+    let isRequired: Bool
+
+    /// Reads the settings of the processor `alias`. Returns nil if they select no unchanged values.
+    init?(alias: String, properties: [String: String]) throws(InvalidValue) {
+        // Debezium 3.2 added the first prefix.
+        func value(_ name: String) -> String {
+            (properties["\(Self.name).\(alias).\(name)"] ?? properties["\(alias).\(name)"] ?? "")
+                .trimmedAsInJava
+        }
+        guard value("type") == Self.className else {
+            throw InvalidValue("It may name only one processor, whose type is \(Self.className).")
+        }
+        guard value("reselect.unavailable.values").lowercased() != "false" else { return nil }
+        columns = NameFilter(
+            include: try NamePatterns(list: value("reselect.columns.include.list")),
+            exclude: try NamePatterns(list: value("reselect.columns.exclude.list")))
+        isRequired = value("reselect.error.handling.mode").lowercased() == "fail"
+    }
+}

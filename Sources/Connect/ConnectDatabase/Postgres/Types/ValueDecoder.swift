@@ -1,0 +1,164 @@
+internal import Bytes
+internal import ConnectAPI
+internal import SQLClient
+
+/// The conversion of one column from PostgreSQL's text format to a Connect value.
+enum ValueDecoder {
+    case boolean, int16, int32, int64, float32, float64, string
+    case bytea(BinaryMode)
+    /// The bytes of the text itself.
+    case unknown(BinaryMode)
+    case decimal(scale: Int32)
+    case variableScaleDecimal
+    case decimalText
+    case money(DecimalMode, localeScale: Int32, scale: Int32)
+    case date(TimeUnit)
+    case time(TimeUnit)
+    case timestamp(TimeUnit)
+    case zonedTimestamp(digits: Int)
+    case zonedTime
+    case interval(asText: Bool)
+    case bits
+    case point
+    case hstore(asMap: Bool)
+    case extended(ExtensionType)
+    indirect case array(ValueDecoder)
+
+    /// Returns nil if `schema` cannot represent the value, such as NaN as a decimal or an array of two dimensions.
+    func decode(_ text: ArraySlice<UInt8>, schema: Schema) -> Value? {
+        switch self {
+        case .boolean: .boolean(text.first == UInt8(ascii: "t") || text.first == UInt8(ascii: "1"))
+        case .int16: text.integer.flatMap { Int16(exactly: $0) }.map { .int16($0) }
+        case .int32: text.integer.flatMap { Int32(exactly: $0) }.map { .int32($0) }
+        case .int64: text.integer.map { .int64($0) }
+        case .float32: Float(text.string).map { .float32($0) }
+        case .float64: Double(text.string).map { .float64($0) }
+        case .string: .string(text.string)
+        case .bytea(let mode): text.byteaContents.map(mode.value)
+        case .unknown(let mode): mode.value(Array(text))
+        case .decimal(let scale): BigDecimal(utf8: text)?.rescaled(to: scale).map { .decimal($0) }
+        case .variableScaleDecimal: Self.variableScaleDecimal(text, schema)
+        case .decimalText: .string(Self.specialDecimals[text.string] ?? text.string)
+        case .money(let mode, let localeScale, let scale):
+            Self.money(text, mode, localeScale: localeScale, scale: scale)
+        case .date(let unit): unit.date(text)
+        case .time(let unit): unit.time(text)
+        case .timestamp(let unit): unit.timestamp(text)
+        case .zonedTimestamp(let digits): TimeUnit.isoTimestamp(text, digits: digits)
+        case .zonedTime: TimeUnit.text.time(text)
+        case .interval(let asText):
+            Interval(text).map { asText ? .string($0.isoText) : .int64($0.microseconds) }
+        case .bits: .bytes(Self.bits(text))
+        case .point: Self.point(text, schema)
+        case .hstore(let asMap): HStore(text).map { asMap ? .map($0.entries) : .string($0.json) }
+        case .extended(let type): type.decode(text, schema: schema)
+        case .array(let element):
+            schema.valueSchema.flatMap { element.decode(array: text, elementSchema: $0) }
+        }
+    }
+
+    private static let specialDecimals = [
+        "NaN": "NAN", "Infinity": "POSITIVE_INFINITY", "-Infinity": "NEGATIVE_INFINITY",
+    ]
+
+    private static func variableScaleDecimal(_ text: ArraySlice<UInt8>, _ schema: Schema) -> Value?
+    {
+        var trimmed = text
+        if text.contains(UInt8(ascii: ".")) {
+            while trimmed.last == UInt8(ascii: "0") { trimmed.removeLast() }
+        }
+        return BigDecimal(utf8: trimmed).map {
+            .struct(Struct(schema, values: [.int32($0.scale), .bytes($0.unscaledBytes)]))
+        }
+    }
+
+    /// The symbols and separators depend on the locale, so only the digits and the sign count.
+    private static func money(
+        _ text: ArraySlice<UInt8>, _ mode: DecimalMode, localeScale: Int32, scale: Int32
+    ) -> Value? {
+        let isNegative = text.contains { $0 == UInt8(ascii: "-") || $0 == UInt8(ascii: "(") }
+        guard let units = Int64((isNegative ? "-" : "") + text.filter { $0 &- 48 < 10 }.string)
+        else { return nil }
+        let amount = BigDecimal(unscaled: units, scale: localeScale)
+        return switch mode {
+        case .precise: amount.rescaled(to: scale).map { .decimal($0) }
+        case .double: .float64(amount.double)
+        case .string: .string(amount.plainText)
+        }
+    }
+
+    /// Returns the bits as a little-endian number without trailing zero bytes.
+    private static func bits(_ text: ArraySlice<UInt8>) -> [UInt8] {
+        let significant = text.drop { $0 == UInt8(ascii: "0") }
+        var bytes = [UInt8](repeating: 0, count: (significant.count + 7) / 8)
+        for (position, digit) in significant.reversed().enumerated() {
+            bytes[position / 8] |= (digit & 1) << (position % 8)
+        }
+        return bytes
+    }
+
+    private static func point(_ text: ArraySlice<UInt8>, _ schema: Schema) -> Value? {
+        let coordinates = text.dropFirst().dropLast().split(separator: UInt8(ascii: ",")).compactMap
+        { Double($0.string) }
+        guard coordinates.count == 2 else { return nil }
+        // The well-known binary format starts with the byte order and the geometry type.
+        var wkb: [UInt8] = [1, 1, 0, 0, 0]
+        for coordinate in coordinates {
+            wkb += (0..<8).map { UInt8(truncatingIfNeeded: coordinate.bitPattern >> (8 * $0)) }
+        }
+        return .struct(
+            Struct(
+                schema,
+                values: [.float64(coordinates[0]), .float64(coordinates[1]), .bytes(wkb), .null]))
+    }
+
+    private func decode(array text: ArraySlice<UInt8>, elementSchema: Schema) -> Value? {
+        // Bounds such as `[2:3]=` may precede the brace.
+        var scanner = TextScanner(text.drop { $0 != UInt8(ascii: "{") })
+        guard scanner.skip("{"), !scanner.skip("{") else { return nil }
+        // PostGIS separates its values with colons.
+        let isShape = elementSchema.field("wkb") != nil
+        let delimiter: Unicode.Scalar = isShape ? ":" : ","
+        var elements: [Value] = []
+        while !scanner.skip("}") {
+            guard elements.isEmpty || scanner.skip(delimiter) else { return nil }
+            let quoted = scanner.quoted()
+            let element =
+                quoted ?? scanner.take { $0 != UInt8(ascii: delimiter) && $0 != UInt8(ascii: "}") }
+            let isNull = quoted == nil && element.elementsEqual("NULL".utf8)
+            guard let value = isNull ? .null : decode(element, schema: elementSchema) else {
+                return nil
+            }
+            elements.append(value)
+        }
+        return .array(elements)
+    }
+}
+
+extension BinaryMode {
+    var schema: Schema { self == .bytes ? .bytes : .string }
+
+    func value(_ bytes: [UInt8]) -> Value {
+        switch self {
+        case .bytes: return .bytes(bytes)
+        case .hex: return .string(bytes.hexadecimal)
+        case .base64: return .string(SharedBytes(bytes).base64)
+        case .base64URL:
+            return .string(
+                SharedBytes(bytes).base64URL
+                    + String(repeating: "=", count: (3 - bytes.count % 3) % 3))
+        }
+    }
+}
+
+extension TextScanner {
+    /// Reads text in double quotes with backslash escapes. Returns nil if no quote is next.
+    mutating func quoted() -> ArraySlice<UInt8>? {
+        guard skip("\"") else { return nil }
+        var contents: [UInt8] = []
+        while let byte = next(), byte != UInt8(ascii: "\"") {
+            contents.append(byte == UInt8(ascii: "\\") ? next() ?? byte : byte)
+        }
+        return contents[...]
+    }
+}

@@ -1,0 +1,127 @@
+internal import ConnectAPI
+internal import ConnectFiles
+internal import ConnectFormats
+internal import SQLClient
+
+/// The settings that the source and the sink share.
+struct DatabaseSettings {
+    enum Quoting: String, CaseIterable { case always, never }
+
+    static let url = ConfigKey.string(
+        "connection.url", "The JDBC URL of a PostgreSQL, MariaDB, MySQL or SQLite database."
+    ).secret().map { url throws(InvalidValue) in
+        do throws(SQLError) { return try SQLAddress(jdbcURL: url) } catch {
+            throw InvalidValue(error.description)
+        }
+    }
+    static let user = ConfigKey.string("connection.user", "The database user.").optional()
+    static let password = ConfigKey.password("connection.password", "The user's password.")
+        .optional()
+    static let timeZone = ConfigKey.string(
+        "db.timezone", default: "UTC", "The time zone of the timestamp columns that have none."
+    ).map { id throws(InvalidValue) in
+        guard let zone = TimeZone(id: id) else { throw InvalidValue("The time zone is unknown.") }
+        return zone
+    }
+    static let quoting = ConfigKey<Quoting>.choice(
+        "quote.sql.identifiers", default: .always,
+        "With never, PostgreSQL names are folded to lower case.")
+
+    private static let postgresNameBytesMax = 63
+    /// The limits of the login during validation, which occupies a thread of the REST API.
+    private static let probeLimits = (hosts: 3, timeout: Duration.seconds(10))
+
+    static let definition: ConfigDefinition = [url, user, password, timeZone, quoting]
+
+    /// The settings of both JDBC connectors that this module cannot honour.
+    static let unsupported: KeyValuePairs<String, [String]> = [
+        "jdbc.credentials.provider.class": [
+            "io.confluent.connect.jdbc.util.DefaultJdbcCredentialsProvider"
+        ],
+        "timestamp.fields.list": [], "sql.complex.types.enable": ["false"], "query.masked": [],
+    ]
+
+    private(set) var address: SQLAddress
+    let timeZone: TimeZone
+    private let foldsNames: Bool
+
+    /// Reads the settings. Further settings that start with `connection.` are parameters of the URL.
+    init(_ config: Config) throws(ConnectError) {
+        let parameters = config.properties(withPrefix: "connection.").filter {
+            !["url", "user", "password", "attempts", "backoff.ms"].contains($0.key)
+        }
+        do {
+            address = try SQLAddress(
+                jdbcURL: config.properties[Self.url.name]?.trimmedAsInJava ?? "",
+                properties: parameters)
+        } catch {
+            throw ConnectError(.config, error.description)
+        }
+        address.user = address.user ?? config[Self.user]
+        address.password = address.password ?? config[Self.password]?.value
+        timeZone = config[Self.timeZone]
+        foldsNames = config[Self.quoting] == .never && address.product == .postgres
+    }
+
+    var product: SQLProduct { address.product }
+
+    /// Returns the name that the database stores for an identifier.
+    func storedName(_ identifier: String) -> String {
+        foldsNames ? identifier.lowercased() : identifier
+    }
+
+    /// Returns the name of a field's column. PostgreSQL keeps the characters that fit in 63 bytes.
+    func columnName(_ field: String) -> String {
+        var name = storedName(field).unicodeScalars
+        guard product == .postgres else { return String(name) }
+        name = String.UnicodeScalarView(name.prefix(Self.postgresNameBytesMax))
+        while String(name).utf8.count > Self.postgresNameBytesMax { name.removeLast() }
+        return String(name)
+    }
+
+    /// Opens a connection. A SQLite file must be in a directory that the worker allows.
+    func connect(_ context: any PluginContext, cancellation: SQLCancellation) throws
+        -> any SQLConnection
+    {
+        var address = address
+        if product == .sqlite {
+            address.database = try ConfinedPath(address.database, context: context).resolved()
+        }
+        if !address.ignoredParameters.isEmpty {
+            context.log.warn(
+                "urlParametersIgnored", ["names": address.ignoredParameters.joined(separator: ",")])
+        }
+        return try address.connect(cancellation: cancellation)
+    }
+
+    /// Reports a login that fails for good. A task waits for an unreachable server and shows the error in its status.
+    func validate(_ context: any PluginContext) -> [ConfigProblem] {
+        var probe = self
+        let timeout = min(address.connectTimeout, Self.probeLimits.timeout)
+        (probe.address.connectTimeout, probe.address.timeout) = (timeout, timeout)
+        probe.address.hosts = Array(address.hosts.prefix(Self.probeLimits.hosts))
+        do {
+            _ = try probe.connect(context, cancellation: SQLCancellation())
+            return []
+        } catch let error as SQLError {
+            let key = error.kind == .authentication ? Self.password.name : Self.url.name
+            return error.isRetriable ? [] : [ConfigProblem(key, error.description)]
+        } catch {
+            return [ConfigProblem(Self.url.name, "\(error)")]
+        }
+    }
+
+    /// Converts an instant to the value of a column. Only a column without a zone holds local time.
+    func local(_ instant: SQLDateTime, for kind: SQLColumn.Kind) -> SQLDateTime {
+        guard kind != .zonedTimestamp else { return instant }
+        let offset = timeZone.offset(atMillis: instant.epochMilliseconds)
+        return SQLDateTime(days: instant.days, microseconds: instant.microseconds + offset * 1_000)
+    }
+
+    /// Converts the value of a column to an instant.
+    func instant(_ local: SQLDateTime, from kind: SQLColumn.Kind) -> SQLDateTime {
+        guard kind != .zonedTimestamp else { return local }
+        let offset = local.epochMilliseconds - timeZone.millis(fromLocal: local.epochMilliseconds)
+        return SQLDateTime(days: local.days, microseconds: local.microseconds - offset * 1_000)
+    }
+}

@@ -1,0 +1,168 @@
+internal import ConnectAPI
+
+/// The settings of Debezium's JDBC sink. Most of them translate into those of `SinkSettings`.
+struct DebeziumSinkSettings {
+    private enum KeyMode: String, CaseIterable {
+        case noKey = "none"
+        case kafka
+        case recordKey = "record_key"
+        case recordValue = "record_value"
+    }
+
+    private enum Evolution: String, CaseIterable {
+        case disabled = "none"
+        case validateOnly = "validate-only"
+        case basic
+    }
+
+    /// The fields of an event's `source` that a table name may contain.
+    static let sourceFields = ["connector", "name", "db", "schema", "table"]
+    static let truncates = ConfigKey.boolean(
+        "truncate.enabled", default: false, "Whether a truncate event deletes all rows.")
+
+    private static let user = ConfigKey.string("connection.username", "The database user.")
+        .optional()
+    private static let keyMode = ConfigKey<KeyMode>.choice(
+        "primary.key.mode", default: .noKey, "The source of the primary key.")
+    private static let keyFields = ConfigKey.list(
+        "primary.key.fields", default: [], "The names of the primary key's columns.")
+    private static let deletes = ConfigKey.boolean(
+        "delete.enabled", default: false, "Whether delete events and tombstones delete the row.")
+    private static let evolution = ConfigKey<Evolution>.choice(
+        "schema.evolution", default: .disabled,
+        "With basic, the sink creates missing tables and columns.")
+    private static let tableFormat = ConfigKey.string(
+        "collection.name.format", default: "${topic}",
+        "The table's name, which may contain ${topic} and ${source.table}. Its earlier name is table.name.format."
+    ).nonEmpty()
+    private static let quotes = ConfigKey.boolean(
+        "quote.identifiers", default: false,
+        "With false, PostgreSQL names are folded to lower case.")
+    private static let timeZone = ConfigKey.string(
+        "use.time.zone", default: "UTC",
+        "The time zone of the timestamp columns that have none. Its earlier name is database.time_zone."
+    )
+    private static let included = ConfigKey.list(
+        "field.include.list", default: [],
+        "The fields to write, as field or topic:field. The default is all.")
+    private static let excluded = ConfigKey.list(
+        "field.exclude.list", default: [], "The fields to ignore, as field or topic:field.")
+    private static let batchSize = ConfigKey.int(
+        "batch.size", default: 500, in: 0...Int(Int32.max), "The rows per statement.")
+    private static let retriesMax = ConfigKey.int(
+        "flush.max.retries", default: 5, in: 0...Int(Int32.max),
+        "The consecutive failures to retry before the task fails.")
+    private static let retryBackoff = ConfigKey.milliseconds(
+        "flush.retry.delay.ms", default: 1_000, "The wait before a retry.")
+
+    static let definition: ConfigDefinition = [
+        DatabaseSettings.url, user, DatabaseSettings.password, SinkSettings.insertMode, keyMode,
+        keyFields, deletes,
+        truncates, evolution, tableFormat, quotes, timeZone, included, excluded, batchSize,
+        retriesMax, retryBackoff,
+        SinkSettings.placeholder,
+    ]
+
+    private static let passthrough = "io.debezium.sink.naming.PassthroughCollectionNamingStrategy"
+    private static let unsupported: KeyValuePairs<String, [String]> = [
+        "collection.naming.strategy": [
+            "io.debezium.sink.naming.DefaultCollectionNamingStrategy", passthrough,
+        ],
+        "table.naming.strategy": ["io.debezium.connector.jdbc.naming.DefaultTableNamingStrategy"],
+        "column.naming.strategy": [
+            "io.debezium.sink.naming.DefaultColumnNamingStrategy",
+            "io.debezium.connector.jdbc.naming.DefaultColumnNamingStrategy",
+        ],
+    ]
+
+    let config: Config
+    /// True if `${topic}` has underscores instead of the topic's dots.
+    let replacesDots: Bool
+    /// True if the table's name depends on the event's `source`.
+    let usesSource: Bool
+
+    init(_ config: Config) {
+        self.config = config
+        replacesDots =
+            config.properties["collection.naming.strategy"]?.trimmedAsInJava != Self.passthrough
+        usesSource = Self.text(of: Self.tableFormat, earlier: "table.name.format", in: config)
+            .contains("${source.")
+    }
+
+    /// The equivalent settings of `SinkSettings`.
+    var translated: [String: String] {
+        var result: [String: String] = [:]
+        // Hibernate passes these to the JDBC driver.
+        for (name, value) in config.properties(withPrefix: "hibernate.connection.") {
+            result["connection." + name] = value
+        }
+        let unchanged = [
+            DatabaseSettings.url.name, DatabaseSettings.password.name, SinkSettings.insertMode.name,
+            Self.deletes.name,
+            SinkSettings.placeholder.name,
+        ]
+        for name in unchanged { result[name] = config.properties[name] }
+        result[DatabaseSettings.user.name] = config[Self.user]
+        let evolves = String(config[Self.evolution] == .basic)
+        let derived = [
+            DatabaseSettings.timeZone.name: Self.text(
+                of: Self.timeZone, earlier: "database.time_zone", in: config),
+            DatabaseSettings.quoting.name: config[Self.quotes] ? "always" : "never",
+            SinkSettings.keyMode.name: config[Self.keyMode].rawValue,
+            SinkSettings.keyFields.name:
+                config[Self.keyMode] == .kafka ? "" : config[Self.keyFields].joined(separator: ","),
+            SinkSettings.creates.name: evolves, SinkSettings.evolves.name: evolves,
+            SinkSettings.tableFormat.name: Self.text(
+                of: Self.tableFormat, earlier: "table.name.format", in: config),
+            SinkSettings.batchSize.name: String(config[Self.batchSize]),
+            SinkSettings.retriesMax.name: String(config[Self.retriesMax]),
+            SinkSettings.retryBackoff.name: config.properties[Self.retryBackoff.name] ?? "1000",
+            SinkSettings.usesDefaults.name: "false",
+        ]
+        return result.merging(derived) { $1 }
+    }
+
+    var problems: [ConfigProblem] {
+        let mode = config[Self.keyMode]
+        let format = Self.sourceFields.reduce(translated[SinkSettings.tableFormat.name] ?? "") {
+            $0.replacing("${source.\($1)}", with: "")
+        }
+        let checks: [(isViolated: Bool, name: String, message: String)] = [
+            (
+                config[Self.deletes] && mode != .recordKey && mode != .recordValue,
+                Self.keyMode.name,
+                "delete.enabled needs primary.key.mode=record_key or record_value."
+            ),
+            (
+                config[SinkSettings.insertMode] != .insert && mode == .noKey, Self.keyMode.name,
+                "This insert.mode needs a primary.key.mode other than none."
+            ),
+            (
+                !config[Self.included].isEmpty && !config[Self.excluded].isEmpty,
+                Self.excluded.name,
+                "field.include.list and field.exclude.list cannot be combined."
+            ),
+            (
+                format.replacing("${topic}", with: "").contains("${"), Self.tableFormat.name,
+                "collection.name.format may contain ${topic} and ${source.FIELD}, where FIELD is one of: "
+                    + "\(Self.sourceFields.joined(separator: ", "))."
+            ),
+        ]
+        return checks.filter(\.isViolated).map { ConfigProblem($0.name, $0.message) }
+            + config.problems(unsupported: Self.unsupported)
+    }
+
+    func selects(field: String, of topic: String) -> Bool {
+        let names = [field, "\(topic):\(field)"]
+        let included = config[Self.included]
+        return !config[Self.excluded].contains(where: names.contains)
+            && (included.isEmpty || included.contains(where: names.contains))
+    }
+
+    private static func text(of key: ConfigKey<String>, earlier: String, in config: Config)
+        -> String
+    {
+        guard config.properties[key.name] == nil else { return config[key] }
+        return config.properties[earlier] ?? config[key]
+    }
+}

@@ -1,0 +1,133 @@
+internal import ConnectAPI
+internal import ConnectFormats
+internal import SQLClient
+
+/// The settings of the SQL sink, with the names and defaults of the JDBC sink connector.
+struct SinkSettings {
+    enum InsertMode: String, CaseIterable { case insert, upsert, update }
+
+    enum KeyMode: String, CaseIterable {
+        case noKey = "none"
+        case kafka
+        case recordKey = "record_key"
+        case recordValue = "record_value"
+    }
+
+    static let insertMode = ConfigKey<InsertMode>.choice(
+        "insert.mode", default: .insert, "The statement for a record.")
+    static let keyMode = ConfigKey<KeyMode>.choice(
+        "pk.mode", default: .noKey, "The source of the primary key.")
+    static let keyFields = ConfigKey.list(
+        "pk.fields", default: [], "The names of the primary key's columns.")
+    static let valueFields = ConfigKey.list(
+        "fields.whitelist", default: [], "The value's fields to write. The default is all.")
+    static let deletes = ConfigKey.boolean(
+        "delete.enabled", default: false, "Whether a null value deletes the row.")
+    static let creates = ConfigKey.boolean(
+        "auto.create", default: false, "Whether to create missing tables.")
+    static let evolves = ConfigKey.boolean(
+        "auto.evolve", default: false, "Whether to add missing columns.")
+    static let tableFormat = ConfigKey.string(
+        "table.name.format", default: "${topic}",
+        "The table's name, in which ${topic} stands for the topic."
+    ).nonEmpty()
+    static let batchSize = ConfigKey.int(
+        "batch.size", default: 3_000, in: 0...Int(Int32.max), "The rows per statement.")
+    static let retriesMax = ConfigKey.int(
+        "max.retries", default: 10, in: 0...Int(Int32.max),
+        "The consecutive failures to retry before the task fails.")
+    static let retryBackoff = ConfigKey.milliseconds(
+        "retry.backoff.ms", default: 3_000, "The wait before a retry.")
+    static let usesDefaults = ConfigKey.boolean(
+        "replace.null.with.default", default: true,
+        "Whether a null field is written as its schema's default.")
+    static let placeholder = ConfigKey.string(
+        "unavailable.value.placeholder", default: "__debezium_unavailable_value",
+        "The value that leaves a column of an existing row unchanged. The empty string disables this."
+    )
+
+    static let definition =
+        DatabaseSettings.definition + [
+            insertMode, keyMode, keyFields, valueFields, deletes, creates, evolves, tableFormat,
+            batchSize, retriesMax,
+            retryBackoff, usesDefaults, placeholder,
+        ]
+
+    let config: Config
+    let database: DatabaseSettings
+    /// The original settings, if the connector is configured as Debezium's sink.
+    private(set) var debezium: DebeziumSinkSettings?
+
+    init(_ config: Config) throws(ConnectError) {
+        self.config = config
+        database = try DatabaseSettings(config)
+    }
+
+    init(_ debezium: DebeziumSinkSettings) throws(ConnectError) {
+        try self.init(Self.definition.parse(debezium.translated))
+        self.debezium = debezium
+    }
+
+    var encoder: ValueEncoder {
+        ValueEncoder(database: database, createsDebeziumTypes: debezium != nil)
+    }
+
+    /// The names of the settings that error messages recommend.
+    var names:
+        (
+            keyMode: String, keyFields: String, table: String, fields: String, creation: String,
+            evolution: String
+        )
+    {
+        guard debezium != nil else {
+            return (
+                "pk.mode", "pk.fields", "table.name.format", "fields.whitelist", "auto.create=true",
+                "auto.evolve=true"
+            )
+        }
+        return (
+            "primary.key.mode", "primary.key.fields", "collection.name.format",
+            "field.include.list",
+            "schema.evolution=basic", "schema.evolution=basic"
+        )
+    }
+
+    subscript<Parsed>(key: ConfigKey<Parsed>) -> Parsed { config[key] }
+
+    var problems: [ConfigProblem] {
+        if let debezium { return debezium.problems }
+        let mode = self[Self.keyMode]
+        let checks: [(isViolated: Bool, message: String)] = [
+            (self[Self.deletes] && mode != .recordKey, "delete.enabled needs pk.mode=record_key."),
+            (
+                self[Self.insertMode] != .insert && mode == .noKey,
+                "This insert.mode needs a pk.mode other than none."
+            ),
+            (
+                mode == .kafka && ![0, 3].contains(self[Self.keyFields].count),
+                "With pk.mode=kafka, pk.fields must be empty or name three columns."
+            ),
+        ]
+        return checks.filter(\.isViolated).map { ConfigProblem(Self.keyMode.name, $0.message) }
+            + config.problems(unsupported: DatabaseSettings.unsupported)
+    }
+
+    /// Returns true if a field of the value becomes a column.
+    func selects(field: String, of topic: String) -> Bool {
+        debezium?.selects(field: field, of: topic)
+            ?? (self[Self.valueFields].isEmpty || self[Self.valueFields].contains(field))
+    }
+
+    /// Returns the table for records of one shape. A dot separates the schema from the table, except in SQLite.
+    func table(for shape: RecordShape) -> SQLTable {
+        let fields =
+            shape.source.isEmpty ? [] : DebeziumSinkSettings.sourceFields.map { "source." + $0 }
+        let template = TextTemplate(self[Self.tableFormat], placeholders: ["topic"] + fields)
+        let topic =
+            debezium?.replacesDots == true ? shape.topic.replacing(".", with: "_") : shape.topic
+        let name = database.storedName(template.render([topic] + shape.source))
+        return SQLTable(
+            parts: database.product == .sqlite
+                ? [name] : name.split(separator: ".").map(String.init))
+    }
+}

@@ -1,0 +1,243 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// One connection of the sink. It creates and alters tables, and writes records in their order.
+final class TableWriter {
+    private static let plansMax = 1_000
+    /// The limit on the parameters of one statement, well below MariaDB's `max_allowed_packet`.
+    private static let statementBytesMax = 1 << 20
+
+    private let connection: any SQLConnection
+    private let settings: SinkSettings
+    private let encoder: ValueEncoder
+    private let warnings: TaskWarnings
+    private let reader: RowChangeReader
+    private var plans: [RecordShape: WritePlan] = [:]
+
+    init(_ connection: any SQLConnection, settings: SinkSettings, warnings: TaskWarnings) {
+        self.connection = connection
+        self.settings = settings
+        self.warnings = warnings
+        reader = RowChangeReader(settings, warnings: warnings)
+        encoder = settings.encoder
+    }
+
+    /// Writes records in one transaction. After an error of the kind `data`, nothing has been written.
+    func write(_ records: [SinkRecord]) throws {
+        // MariaDB commits at every DDL statement, so all of them precede the transaction.
+        let rows = try records.compactMap(reader.change).compactMap { change in
+            try plan(for: RecordShape(change)).map { ($0, try $0.row(change.record)) }
+        }
+        guard !rows.isEmpty else { return }
+        try connection.execute(connection.product == .sqlite ? "BEGIN IMMEDIATE" : "BEGIN")
+        do {
+            var rest = rows[...]
+            while !rest.isEmpty { rest = rest.dropFirst(try writePrefix(of: rest)) }
+            try connection.execute("COMMIT")
+        } catch
+            where (error as? SQLError)?.kind == .data || (error as? ConnectError)?.kind == .data
+        {
+            try connection.execute("ROLLBACK")
+            throw error
+        }
+    }
+
+    /// Writes as many of the first rows as fit in one statement, and returns their number.
+    private func writePrefix(of rows: ArraySlice<(WritePlan, WritePlan.Row)>) throws -> Int {
+        let (plan, first) = rows[rows.startIndex]
+        guard first.unchanged.isEmpty else {
+            try writePartial(first, of: plan)
+            return 1
+        }
+        var (batch, keys, bytes): ([[SQLValue]], Set<ArraySlice<SQLValue>>, Int) = ([], [], 0)
+        for (next, row) in rows.prefix(plan.rowsMax) {
+            // PostgreSQL rejects an upsert that has one key twice.
+            guard next === plan, bytes < Self.statementBytesMax, row.unchanged.isEmpty,
+                plan.operation != .upsert || keys.insert(row.values[..<plan.keyCount]).inserted
+            else { break }
+            batch.append(row.values)
+            bytes = row.values.reduce(bytes) { $0 + $1.size }
+        }
+        try execute(plan.statement(batch), of: plan)
+        return batch.count
+    }
+
+    /// Writes a row that has placeholders for unchanged values (decision 0133).
+    private func writePartial(_ row: WritePlan.Row, of plan: WritePlan) throws {
+        try execute(plan.update(row.values, except: row.unchanged), of: plan)
+        guard connection.affectedRows == 0, plan.operation == .upsert else { return }
+        let columns = plan.names(at: row.unchanged)
+        let headers = row.record.record.headers.map(\.key)
+        let isSuperseded = headers.contains(ChangeEventHeader.superseded)
+        guard isSuperseded || !headers.contains(ChangeEventHeader.oldKey) else {
+            throw ConnectError(
+                .data,
+                "The record changes a row's key, and has the placeholder for an unchanged TOAST value in \(columns).",
+                remedy:
+                    "Insert the row with its new key into \(plan.table). To prevent this, set REPLICA IDENTITY "
+                    + "FULL on the source table.")
+        }
+        // An update may lack its row when records are repeated after a crash, so this must not stop the task.
+        try execute(plan.statement([row.values]), of: plan)
+        guard !isSuperseded else { return }
+        warnings.set(
+            "placeholderInserted", about: plan.table.description,
+            "The table \(plan.table) has no row for the update at offset \(row.record.offset) of "
+                + "\(row.record.origin), so the sink stored the placeholder for an unchanged TOAST value in "
+                + "\(columns). If the table still has such rows, request a snapshot of the source table."
+        )
+    }
+
+    private func execute(_ statement: SQLStatement, of plan: WritePlan) throws {
+        try settings.database.address.explainingPermissionErrors {
+            try connection.execute(statement)
+        } remedy: {
+            plan.table.grant(plan.privileges, to: $0)
+        }
+    }
+
+    /// Returns nil for a delete or a truncate of a table that the sink has not created yet.
+    private func plan(for shape: RecordShape) throws -> WritePlan? {
+        if let plan = plans[shape] { return plan }
+        let (table, fields) = (
+            settings.table(for: shape), try SinkField.fields(of: shape, settings: settings)
+        )
+        try checkNames(of: table, fields: fields)
+        let existing = try settings.database.address.explainingPermissionErrors {
+            try connection.columns(of: table)
+        } remedy: {
+            "Run GRANT USAGE ON SCHEMA \(table.schemaSQL) TO \($0)."
+        }
+        if existing == nil, shape.action != .write, settings[SinkSettings.creates] { return nil }
+        var columns = try existing ?? create(table, fields: fields)
+        for field in fields where index(of: field, in: columns) == nil {
+            columns = try add(field, to: table)
+        }
+        let indexes = fields.compactMap { index(of: $0, in: columns) }
+        guard Set(indexes).count == fields.count else {
+            throw ConnectError(
+                .data, "The record's fields do not have distinct columns in \(table).",
+                remedy: "Rename them with a transform.")
+        }
+        let plan = WritePlan(
+            table: table, fields: fields, targets: indexes.map { columns[$0] },
+            action: shape.action, settings: settings)
+        if plans.count >= Self.plansMax { plans.removeAll() }
+        plans[shape] = plan
+        return plan
+    }
+
+    private func index(of field: SinkField, in columns: [TableColumn]) -> Int? {
+        columns.firstIndex { $0.name == field.name }
+            ?? columns.index(named: settings.database.columnName(field.name))
+    }
+
+    private func checkNames(of table: SQLTable, fields: [SinkField]) throws(ConnectError) {
+        guard !fields.contains(where: { $0.name.utf8.contains(0) }) else {
+            throw ConnectError(.data, "The name of a field contains the character U+0000.")
+        }
+        let database = settings.database.address.database
+        let namesDatabase =
+            connection.product == .postgres && (database.isEmpty || table.parts.first == database)
+        guard (1...(namesDatabase ? 3 : 2)).contains(table.parts.count) else {
+            throw ConnectError(
+                .failed,
+                "The table name '\(table)' is invalid, because a dot separates the schema from the table.",
+                remedy:
+                    "Set \(settings.names.table), or rename the topic with the transform RegexRouter."
+            )
+        }
+    }
+
+    private func create(_ table: SQLTable, fields: [SinkField]) throws -> [TableColumn] {
+        guard settings[SinkSettings.creates] else {
+            throw ConnectError(
+                .failed, "The table \(table) does not exist.",
+                remedy:
+                    "Create it, correct \(settings.names.table), or set \(settings.names.creation)."
+            )
+        }
+        var parts = try fields.map { try definition(of: $0, allowsRequired: true) }
+        let key = fields.filter(\.isKey).map(quotedName)
+        if !key.isEmpty { parts.append("PRIMARY KEY (\(key.joined(separator: ", ")))") }
+        let options = connection.product == .mariaDB ? " CHARACTER SET utf8mb4" : ""
+        let sql =
+            "CREATE TABLE \(table.sql(connection.product)) (\(parts.joined(separator: ", ")))\(options)"
+        return try settings.database.address.explainingPermissionErrors {
+            try alter(table, sql) { _ in true }
+        } remedy: {
+            "Run GRANT CREATE ON SCHEMA \(table.schemaSQL) TO \($0), or create the table \(table)."
+        }
+    }
+
+    private func add(_ field: SinkField, to table: SQLTable) throws -> [TableColumn] {
+        guard settings[SinkSettings.evolves], !field.isKey else {
+            throw ConnectError(
+                .data, "The table \(table) has no column '\(field.name)'.",
+                remedy: field.isKey
+                    ? "Correct \(settings.names.keyFields) or the table's key."
+                    : "Add the column, or set \(settings.names.evolution).")
+        }
+        let column = try definition(of: field, allowsRequired: false)
+        let sql = "ALTER TABLE \(table.sql(connection.product)) ADD COLUMN \(column)"
+        do {
+            return try settings.database.address.explainingPermissionErrors {
+                try alter(table, sql) { index(of: field, in: $0) != nil }
+            } remedy: {
+                "Run ALTER TABLE \(table.sql(.postgres)) OWNER TO \($0), or have the owner run \(sql)."
+            }
+        } catch let error as SQLError where error.kind == .statement {
+            // The table exists, so the field is the cause. Records without it can still be written.
+            throw ConnectError(
+                .data, "The column '\(field.name)' cannot be added to \(table). \(error)",
+                remedy: "Rename or remove the field with a transform.")
+        }
+    }
+
+    /// Runs DDL and returns the table's columns. It ignores an error if another task has just made the same change.
+    private func alter(_ table: SQLTable, _ sql: String, isDone: ([TableColumn]) -> Bool) throws
+        -> [TableColumn]
+    {
+        let outcome = Result { () throws(SQLError) in try connection.execute(SQLStatement(sql: sql))
+        }
+        if case .failure(let error) = outcome, error.kind != .statement, error.kind != .data {
+            throw error
+        }
+        if let columns = try connection.columns(of: table), isDone(columns) {
+            warnings.log.info("tableChanged", ["statement": sql])
+            return columns
+        }
+        try outcome.get()
+        throw ConnectError(
+            .failed, "The database has shortened a name in: \(sql).",
+            remedy: "Use shorter table and field names.")
+    }
+
+    /// Existing rows have no value for an added column, so only a new table has required columns.
+    private func definition(of field: SinkField, allowsRequired: Bool) throws(ConnectError)
+        -> String
+    {
+        guard let type = encoder.columnType(field.schema, isKey: field.isKey) else {
+            throw ConnectError(
+                .data,
+                "The field '\(field.name)' has the type \(field.schema), for which the database has no column type.",
+                remedy:
+                    "Use a transform such as ExtractNewRecordState or Flatten, or leave it out of "
+                    + "\(settings.names.fields)."
+            )
+        }
+        var sql = "\(quotedName(field)) \(type.sql)"
+        if let value = encoder.parameter(
+            field.schema.defaultValue, schema: field.schema, kind: type.kind,
+            typeName: type.sql.lowercased()), value != .null
+        {
+            sql += " DEFAULT \(encoder.literal(value))"
+        }
+        return sql
+            + (allowsRequired && (field.isKey || !field.schema.isOptional) ? " NOT NULL" : "")
+    }
+
+    private func quotedName(_ field: SinkField) -> String {
+        connection.product.quoted(settings.database.columnName(field.name))
+    }
+}

@@ -1,0 +1,165 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// A source that polls tables or a query, with the settings and offsets of the JDBC source connector.
+final class SQLSourceConnector: SourceConnector {
+    static let descriptor = PluginDescriptor(
+        className: "io.confluent.connect.jdbc.JdbcSourceConnector",
+        summary: "Polls the tables of a PostgreSQL, MariaDB or SQLite database.",
+        config: SourceSettings.definition)
+    static let taskClassName = "io.confluent.connect.jdbc.source.JdbcSourceTask"
+
+    private let settings: SourceSettings
+    private let context: any ConnectorContext
+
+    init(config: Config, context: any ConnectorContext) throws(ConnectError) {
+        settings = try SourceSettings(config)
+        self.context = context
+    }
+
+    /// Only an incrementing column identifies the row after which a task resumes.
+    var supportsExactlyOnce: Bool { settings[SourceSettings.mode].usesIncrementing }
+
+    func validate() -> [ConfigProblem] { settings.problems + settings.database.validate(context) }
+
+    func taskConfigs(maxTasks: Int) -> [[String: String]] {
+        Array(
+            repeating: settings.config.properties,
+            count: settings[SourceSettings.query].isEmpty ? maxTasks : 1)
+    }
+
+    func alterOffsets(_ offsets: [SourcePartition: SourceOffset?]) throws(ConnectError) -> Bool {
+        for case let offset? in offsets.values
+        where offset.entries.contains(where: { $0.value.integer == nil }) {
+            throw ConnectError(
+                .config, "The members incrementing, timestamp and timestamp_nanos must be integers."
+            )
+        }
+        return true
+    }
+
+    static func makeTask(config: Config, context: any SourceTaskContext) throws(ConnectError)
+        -> any SourceTask
+    {
+        let settings = try SourceSettings(config)
+        guard settings.problems.isEmpty else { throw ConnectError(settings.problems) }
+        return SQLSourceTask(settings, context: context)
+    }
+}
+
+/// A task that queries its tables one after another. Each task finds the tables itself and takes those whose names
+/// hash to its number, so a new table does not restart the other tasks.
+final class SQLSourceTask: SourceTask {
+    private typealias Keys = SourceSettings
+
+    private static let pollTimeout = Duration.milliseconds(500)
+    private static let batchBytesMax = 4 << 20
+
+    private let settings: SourceSettings
+    private let context: any SourceTaskContext
+    private let cancellation = SQLCancellation()
+    private var connection: (any SQLConnection)?
+    private var pollers: [TablePoller] = []
+    private var nextDiscovery = Duration.zero
+
+    init(_ settings: SourceSettings, context: any SourceTaskContext) {
+        self.settings = settings
+        self.context = context
+    }
+
+    func poll() throws(ConnectError) -> [SourceRecord] {
+        var records: [SourceRecord] = []
+        do {
+            try context.interruption.cancelling(cancellation) { try read(into: &records) }
+        } catch {
+            connection = nil
+            pollers.forEach { $0.abandon() }
+            guard error.isRetriable, !records.isEmpty else { throw error }
+            context.log.warn("databaseConnectionLost", ["error": error])
+        }
+        return records
+    }
+
+    func stop() { connection = nil }
+
+    private func read(into records: inout [SourceRecord]) throws {
+        let connection =
+            try connection ?? settings.database.connect(context, cancellation: cancellation)
+        self.connection = connection
+        guard let poller = try pollers.first(where: \.isRunning) ?? startDueQuery(on: connection)
+        else { return }
+        defer {
+            if let offset = poller.takeOffset() {
+                records.append(
+                    SourceRecord(
+                        sourcePartition: poller.partition, sourceOffset: offset, record: nil))
+            }
+        }
+        let batchSize = settings[Keys.batchSize]
+        var bytes = 0
+        while records.count < batchSize, bytes < Self.batchBytesMax,
+            let (record, size) = try poller.next(on: connection)
+        {
+            records.append(
+                SourceRecord(sourcePartition: poller.partition, sourceOffset: nil, record: record))
+            bytes += size
+        }
+        if !poller.isRunning { poller.nextQuery = context.uptime + settings[Keys.pollInterval] }
+    }
+
+    /// Starts the query that has been due for the longest time. If none is due, it waits briefly and returns nil.
+    private func startDueQuery(on connection: any SQLConnection) throws -> TablePoller? {
+        if context.uptime >= nextDiscovery { try discoverTables(on: connection) }
+        let poller = pollers.min { $0.nextQuery < $1.nextQuery }
+        guard let poller, poller.nextQuery <= context.uptime else {
+            try context.sleep(
+                for: min(
+                    poller.map { $0.nextQuery - context.uptime } ?? Self.pollTimeout,
+                    Self.pollTimeout))
+            return nil
+        }
+        try settings.database.address.explainingPermissionErrors {
+            try poller.start(on: connection)
+        } remedy: { user in
+            poller.table?.grant("SELECT", to: user)
+                ?? "Grant \(user) the SELECT privilege on the query's tables."
+        }
+        return poller
+    }
+
+    private func discoverTables(on connection: any SQLConnection) throws {
+        var tables: [SQLTable?] = [nil]
+        if settings[Keys.query].isEmpty {
+            let pattern = settings[
+                connection.product == .postgres ? Keys.schemaPattern : Keys.catalogPattern]
+            let found = try connection.tables(
+                types: settings[Keys.tableTypes].map { $0.uppercased() },
+                schemaPattern: pattern.isEmpty ? nil : pattern
+            ).filter(settings.selects)
+            guard !found.isEmpty else {
+                throw ConnectError(
+                    .retriable, "No table matches the settings.",
+                    remedy: "Create one, or check table.include.list.")
+            }
+            if let shared = Dictionary(grouping: found, by: \.name).filter({ $0.value.count > 1 })
+                .keys.min()
+            {
+                throw ConnectError(
+                    .failed,
+                    "Several schemas have a table named '\(shared)', and their rows would share a topic.",
+                    remedy: "Select one with schema.pattern or table.include.list.")
+            }
+            let taskCount = max(
+                settings.config.properties["tasks.max"].flatMap { UInt32($0.trimmedAsInJava) } ?? 1,
+                1)
+            tables = found.filter {
+                $0.name.utf8.reduce(0) { $0 &* 31 &+ UInt32($1) } % taskCount == context.taskID
+            }
+        }
+        let existing = Dictionary(pollers.map { ($0.table, $0) }) { first, _ in first }
+        pollers = try tables.map {
+            try existing[$0] ?? TablePoller($0, settings: settings, context: context)
+        }
+        nextDiscovery = context.uptime + settings[Keys.discoveryInterval]
+    }
+}

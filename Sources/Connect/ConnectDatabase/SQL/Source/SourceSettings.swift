@@ -1,0 +1,173 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// The settings of the SQL source, with the names and defaults of the JDBC source connector.
+struct SourceSettings {
+    enum Mode: String, CaseIterable {
+        case bulk, incrementing, timestamp
+        case timestampAndIncrementing = "timestamp+incrementing"
+
+        var usesIncrementing: Bool { self == .incrementing || self == .timestampAndIncrementing }
+        var usesTimestamp: Bool { self == .timestamp || self == .timestampAndIncrementing }
+    }
+
+    enum NumericMapping: String, CaseIterable {
+        case decimal = "none"
+        case precisionOnly = "precision_only"
+        case bestFit = "best_fit"
+        case eagerDouble = "best_fit_eager_double"
+    }
+
+    enum Granularity: String, CaseIterable {
+        case logical = "connect_logical"
+        case microseconds = "micros_long"
+        case microsecondsText = "micros_string"
+        case microsecondsISO = "micros_iso_datetime_string"
+        case nanoseconds = "nanos_long"
+        case nanosecondsText = "nanos_string"
+        case nanosecondsISO = "nanos_iso_datetime_string"
+    }
+
+    /// The columns of the tables that match a pattern, written as `PATTERN:[a|b]` or `PATTERN:a`.
+    struct ColumnMapping {
+        let tables: NamePatterns
+        let columns: [String]
+
+        init(_ text: String) throws(InvalidValue) {
+            guard let colon = text.lastIndex(of: ":") else {
+                throw InvalidValue("Each entry must be PATTERN:COLUMNS.")
+            }
+            tables = try NamePatterns([String(text[..<colon])])
+            columns = text[colon...].dropFirst().split { "[|]".contains($0) }.map(\.trimmedAsInJava)
+        }
+    }
+
+    static let mode = ConfigKey<Mode>.choice("mode", "How to find new rows.")
+    static let incrementingColumn = ConfigKey.string(
+        "incrementing.column.name", default: "",
+        "A strictly increasing column. The default is the auto-increment one.")
+    static let timestampColumns = ConfigKey.list(
+        "timestamp.column.name", default: [],
+        "The columns whose first value that is not null dates a row.")
+    static let incrementingMapping = mapping(
+        "incrementing.column.mapping", "The incrementing column by table.")
+    static let timestampMapping = mapping(
+        "timestamp.columns.mapping", "The timestamp columns by table.")
+    static let initialTimestamp = ConfigKey.long(
+        "timestamp.initial", default: 0, in: -1...253_402_300_799_999,
+        "The milliseconds at which to start. -1 means now.")
+    static let delay = ConfigKey.long(
+        "timestamp.delay.interval.ms", default: 0, in: 0...1 << 40,
+        "The age that a row must reach before it is read.")
+    static let validatesRequired = ConfigKey.boolean(
+        "validate.non.null", default: true,
+        "Whether to reject incrementing and timestamp columns that allow null.")
+    static let query = ConfigKey.string("query", default: "", "A query to read instead of tables.")
+    static let querySuffix = ConfigKey.string(
+        "query.suffix", default: "", "SQL to append to each query.")
+    static let namesIncluded = ConfigKey.list(
+        "table.whitelist", default: [], "The names of the tables to read.")
+    static let namesExcluded = ConfigKey.list(
+        "table.blacklist", default: [], "The names of the tables to ignore.")
+    static let included = ConfigKey.patterns(
+        "table.include.list", "The patterns of the tables to read.")
+    static let excluded = ConfigKey.patterns(
+        "table.exclude.list", "The patterns of the tables to ignore.")
+    static let schemaPattern = ConfigKey.string(
+        "schema.pattern", default: "", "A LIKE pattern for PostgreSQL schemas.")
+    static let catalogPattern = ConfigKey.string(
+        "catalog.pattern", default: "", "A LIKE pattern for MariaDB databases.")
+    static let tableTypes = ConfigKey.list(
+        "table.types", default: ["TABLE"], "The kinds of tables, such as VIEW.")
+    static let topicPrefix = ConfigKey.string(
+        "topic.prefix", default: "", "The prefix of each table's topic, or the topic of a query.")
+    static let pollInterval = ConfigKey.milliseconds(
+        "poll.interval.ms", default: 5_000, "The time between queries of a table.")
+    static let discoveryInterval = ConfigKey.milliseconds(
+        "table.poll.interval.ms", default: 60_000, "The time between searches for new tables.")
+    static let batchSize = ConfigKey.int(
+        "batch.max.rows", default: 1_000, in: 1...1_000_000, "The rows per poll.")
+    static let numericMapping = ConfigKey<NumericMapping>.choice(
+        "numeric.mapping", default: .decimal,
+        "Whether to convert decimal columns to integers or doubles.")
+    static let mapsPrecision = ConfigKey.boolean(
+        "numeric.precision.mapping", default: false,
+        "True means numeric.mapping=precision_only, unless that is set.")
+    static let granularity = ConfigKey<Granularity>.choice(
+        "timestamp.granularity", default: .logical, "The representation of timestamps.")
+
+    static let definition =
+        DatabaseSettings.definition + [
+            mode, incrementingColumn, timestampColumns, incrementingMapping, timestampMapping,
+            initialTimestamp, delay,
+            validatesRequired, query, querySuffix, namesIncluded, namesExcluded, included, excluded,
+            schemaPattern,
+            catalogPattern, tableTypes, topicPrefix, pollInterval, discoveryInterval, batchSize,
+            numericMapping, mapsPrecision, granularity,
+        ]
+
+    let config: Config
+    let database: DatabaseSettings
+
+    init(_ config: Config) throws(ConnectError) {
+        self.config = config
+        database = try DatabaseSettings(config)
+    }
+
+    subscript<Parsed>(key: ConfigKey<Parsed>) -> Parsed { config[key] }
+
+    var effectiveNumericMapping: NumericMapping {
+        let usesEarlier =
+            self[Self.mapsPrecision] && config.properties[Self.numericMapping.name] == nil
+        return usesEarlier ? .precisionOnly : self[Self.numericMapping]
+    }
+
+    var problems: [ConfigProblem] {
+        var problems = config.problems(unsupported: DatabaseSettings.unsupported)
+        let selectsTables = !self[Self.namesIncluded].isEmpty || !self[Self.included].isEmpty
+        if !self[Self.query].isEmpty, selectsTables || self[Self.topicPrefix].isEmpty {
+            problems.append(
+                ConfigProblem(
+                    Self.query.name,
+                    "A query needs topic.prefix, and cannot be combined with a list of tables."))
+        }
+        if self[Self.mode].usesTimestamp, self[Self.timestampColumns].isEmpty,
+            self[Self.timestampMapping].isEmpty
+        {
+            problems.append(
+                ConfigProblem(Self.timestampColumns.name, "This mode needs timestamp.column.name."))
+        }
+        return problems
+    }
+
+    /// Returns the forms in which a setting or an offset may name a table, from the usual one to the shortest.
+    func names(of table: SQLTable) -> [String] {
+        let withDatabase =
+            database.product == .postgres ? ["\(database.address.database).\(table)"] : []
+        return [table.description] + withDatabase + [table.name]
+    }
+
+    func selects(_ table: SQLTable) throws -> Bool {
+        let names = names(of: table) + [table.sql(database.product)]
+        guard !self[Self.namesExcluded].contains(where: names.contains),
+            try !names.contains(where: self[Self.excluded].matches)
+        else { return false }
+        guard !self[Self.namesIncluded].isEmpty || !self[Self.included].isEmpty else { return true }
+        return try self[Self.namesIncluded].contains(where: names.contains)
+            || names.contains(where: self[Self.included].matches)
+    }
+
+    /// Returns the columns that a mapping assigns to a table, if any.
+    func columns(_ key: ConfigKey<[ColumnMapping]>, of table: SQLTable?) throws -> [String]? {
+        let names = table.map(names(of:)) ?? []
+        return try self[key].first { try names.contains(where: $0.tables.matches) }?.columns
+    }
+
+    private static func mapping(_ name: String, _ documentation: String) -> ConfigKey<
+        [ColumnMapping]
+    > {
+        ConfigKey.list(name, default: [], documentation).map { texts throws(InvalidValue) in
+            try texts.map(ColumnMapping.init)
+        }
+    }
+}

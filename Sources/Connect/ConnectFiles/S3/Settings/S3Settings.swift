@@ -1,0 +1,243 @@
+internal import ConnectAPI
+internal import ConnectFormats
+internal import ConnectHTTP
+internal import SchemaFormats
+internal import TextFormats
+
+/// The settings of the S3 sink. Their names are those of Confluent's connector, except for `s3.buffer.bytes.max`.
+enum S3Settings {
+    enum Format: String, CaseIterable {
+        case avro = "AvroFormat"
+        case json = "JsonFormat"
+        case bytes = "ByteArrayFormat"
+    }
+
+    enum CompressionType: String, CaseIterable {
+        case none, gzip
+    }
+
+    enum NullBehavior: String, CaseIterable {
+        case fail, ignore
+    }
+
+    enum PartitionerKind: String, CaseIterable {
+        case kafkaPartition = "DefaultPartitioner"
+        case field = "FieldPartitioner"
+        case time = "TimeBasedPartitioner"
+        case daily = "DailyPartitioner"
+        case hourly = "HourlyPartitioner"
+    }
+
+    enum TimeSource: String, CaseIterable {
+        case wallClock = "Wallclock"
+        case record = "Record"
+        case field = "RecordField"
+    }
+
+    /// The smallest part of a multipart upload that S3 accepts, except for the last.
+    static let partSizeMin = 5 << 20
+
+    static let bucket = ConfigKey.string("s3.bucket.name", "The bucket.").importance(.high)
+        .require("The value is not a bucket name.", isHostLabel)
+    static let region = ConfigKey.string("s3.region", default: "us-west-2", "The bucket's region.")
+        .require("The value is not a region.", isHostLabel)
+    static let endpoint = ConfigKey.string(
+        "store.url", default: "", "The URL of a store other than Amazon S3."
+    )
+    .require("The value must be an http:// or https:// URL.") { $0.isEmpty || $0.isHTTPURL }
+    .require(
+        "The URL must not contain credentials. Set aws.access.key.id and aws.secret.access.key."
+    ) { !$0.contains("@") }
+    static let usesPathStyle = ConfigKey.boolean(
+        "s3.path.style.access.enabled", default: true,
+        "Whether the bucket is in the URL's path rather than its host.")
+    static let accessKey = ConfigKey.string(
+        "aws.access.key.id", default: "",
+        "The access key. If it is empty, the worker's AWS credentials apply.")
+    static let secretKey = ConfigKey.password(
+        "aws.secret.access.key", default: "", "The secret of the access key.")
+    static let encryption = ConfigKey.string(
+        "s3.ssea.name", default: "", "The server-side encryption: AES256 or aws:kms.")
+    static let kmsKey = ConfigKey.string(
+        "s3.sse.kms.key.id", default: "", "The KMS key for aws:kms.")
+    static let acl = ConfigKey.string(
+        "s3.acl.canned", default: "", "The canned ACL of new objects.")
+    static let partSize = ConfigKey.int(
+        "s3.part.size", default: 25 << 20, in: partSizeMin...1 << 30,
+        "The part size of multipart uploads, in bytes.")
+    static let bufferMax = ConfigKey.long(
+        "s3.buffer.bytes.max", default: 512 << 20, in: partSizeMin...Int.max,
+        "The limit on a task's buffered bytes.")
+    static let retriesMax = ConfigKey.int(
+        "s3.part.retries", default: 10, in: 0...Int(Int32.max),
+        "The retries of a request before the task fails.")
+    static let backoff = ConfigKey.milliseconds(
+        "s3.retry.backoff.ms", default: 200,
+        "The wait before the first retry. It doubles, up to one minute.")
+
+    static let format: ConfigKey<Format> = javaClass("format.class", "The format of the objects.")
+    static let compression = ConfigKey<CompressionType>.choice(
+        "s3.compression.type", default: CompressionType.none,
+        "The compression of the objects, except in AvroFormat.")
+    static let compressionLevel = ConfigKey.int(
+        "s3.compression.level", default: -1, in: -1...9, "The level of gzip.")
+    static let decimalFormat = ConfigKey<JSONConverter.DecimalFormat>.choice(
+        "json.decimal.format", default: .base64,
+        "Whether decimals in JSON are Base64 bytes or numbers.")
+    static let avroCodec = ConfigKey<AvroCodec>.choice(
+        "avro.codec", default: .null, "The compression of the blocks in AvroFormat.")
+    static let enhancedAvro = AvroOptions.enhancedSupport(default: true)
+    static let bytesExtension = ConfigKey.string(
+        "format.bytearray.extension", default: ".bin",
+        "The extension of objects in ByteArrayFormat.")
+    static let bytesSeparator = ConfigKey.string(
+        "format.bytearray.separator", default: "\\n",
+        "The text after each record in ByteArrayFormat, with Java's escapes."
+    ).map { text throws(InvalidValue) in try unescaped(text) }
+    static let nullBehavior = ConfigKey<NullBehavior>.choice(
+        "behavior.on.null.values", default: .fail, "The handling of tombstones.")
+
+    static let flushSize = ConfigKey.int(
+        "flush.size", in: 1...Int(Int32.max),
+        "The number of a partition's records after which its objects are completed."
+    ).importance(.high)
+    static let rotateInterval = ConfigKey.long(
+        "rotate.interval.ms", default: -1,
+        "The span of record times after which objects are completed, or -1.")
+    static let rotateSchedule = ConfigKey.long(
+        "rotate.schedule.interval.ms", default: -1, in: -1...1 << 50,
+        "The period, counted from midnight, at which objects are completed, or -1.")
+
+    static let topicsDirectory = ConfigKey.string(
+        "topics.dir", default: "topics", "The prefix of all object names.")
+    static let directoryDelimiter = ConfigKey.string(
+        "directory.delim", default: "/", "The separator of directories.")
+    static let fileDelimiter = ConfigKey.string(
+        "file.delim", default: "+", "The separator within a file name."
+    ).nonEmpty()
+    static let offsetWidth = ConfigKey.int(
+        "filename.offset.zero.pad.width", default: 10, in: 0...100,
+        "The number of digits of the offset in a file name.")
+    static let partitioner: ConfigKey<PartitionerKind> = javaClass(
+        "partitioner.class", default: "io.confluent.connect.storage.partitioner.DefaultPartitioner",
+        "The partitioner, which selects the directory of a record.")
+    static let partitionFields = ConfigKey.list(
+        "partition.field.name", default: [], "The fields for FieldPartitioner.")
+    static let partitionDuration = ConfigKey.long(
+        "partition.duration.ms", default: -1, in: -1...1 << 50,
+        "The time span of a directory, for TimeBasedPartitioner.")
+    static let pathFormat = ConfigKey.string(
+        "path.format", default: "",
+        "The Joda-Time pattern of a directory, for TimeBasedPartitioner."
+    ).map { pattern throws(InvalidValue) in try DateFormat(pattern, dialect: .joda) }
+    static let locale = ConfigKey.string(
+        "locale", default: "", "The language of names in path.format. Only English is supported.")
+    static let timeZone = ConfigKey.string(
+        "timezone", default: "UTC", "The time zone of directories and schedules."
+    )
+    .map { name throws(InvalidValue) in
+        guard let zone = name.isEmpty ? .utc : TimeZone(id: name) else {
+            throw InvalidValue("The time zone is unknown, or the package tzdata is not installed.")
+        }
+        return zone
+    }
+    static let timeSource = ConfigKey<TimeSource>.choice(
+        "timestamp.extractor", default: .wallClock,
+        "The time of a record, for partitioners and rotate.interval.ms.")
+    static let timeField = ConfigKey.string(
+        "timestamp.field", default: "timestamp", "The field for RecordField.")
+
+    /// Settings of Confluent's connector whose other values would change the objects or their protection.
+    private static let fixed: [ConfigKey<String>] = [
+        .only("schema.compatibility", "NONE"), .only("store.kafka.keys", "false"),
+        .only("store.kafka.headers", "false"), .only("s3.object.tagging", "false"),
+        .only("s3.sse.customer.key", "").secret(), .only("s3.proxy.url", "").secret(),
+        .only("storage.class", "io.confluent.connect.s3.storage.S3Storage"),
+        .only("s3.schema.partition.affix.type", "NONE"),
+        .only("format.json.schema.enable", "false"),
+        .only("allow.optional.map.keys", "false"), .only("rotate.file.on.partition.change", "true"),
+        .only("partitioner.max.open.files", "-1"), .only("mode", "GENERIC"),
+        .only("hive.integration", "false"), .only("csfle.enabled", "false"),
+        ConfigKey.className(
+            "s3.credentials.provider.class", default: "", "Only AWS's default chain is supported."
+        )
+        .require("Only the default chain is supported.") { name in
+            name.isEmpty
+                || ["DefaultAWSCredentialsProviderChain", "DefaultCredentialsProvider"].contains(
+                    where: name.hasSuffix)
+        },
+    ]
+
+    static let definition =
+        [
+            bucket, region, endpoint, usesPathStyle, accessKey, secretKey, encryption, kmsKey, acl,
+            partSize, bufferMax,
+            retriesMax, backoff, format, compression, compressionLevel, decimalFormat,
+            avroCodec, enhancedAvro, AvroOptions.writesMetadata, bytesExtension, bytesSeparator,
+            nullBehavior, flushSize, rotateInterval, rotateSchedule, topicsDirectory,
+            directoryDelimiter, fileDelimiter,
+            offsetWidth, partitioner, partitionFields, partitionDuration, pathFormat, locale,
+            timeZone,
+            timeSource, timeField,
+        ] + ConfigDefinition(fixed)
+
+    /// Returns the problems that involve several settings.
+    static func problems(in config: Config) -> [ConfigProblem] {
+        let language = config[locale].lowercased().prefix { $0.isLetter }
+        // Text between apostrophes is literal. These letters stand for the names of months, days, eras and half-days.
+        let pieces = config[pathFormat].pattern.split(
+            separator: "'", omittingEmptySubsequences: false)
+        let hasNames = stride(from: 0, to: pieces.count, by: 2).contains { index in
+            ["MMM", "E", "G", "a"].contains { pieces[index].contains($0) }
+        }
+        guard config[partitioner] == .time, hasNames, !["", "en", "us"].contains(language) else {
+            return missingSettings(in: config)
+        }
+        let message = "The names in path.format are always English. Use numbers, or set locale=en."
+        return missingSettings(in: config) + [ConfigProblem(locale.name, message)]
+    }
+
+    /// Returns the settings that the selected partitioner needs and that are missing.
+    private static func missingSettings(in config: Config) -> [ConfigProblem] {
+        let kind = config[partitioner]
+        let missing = [
+            kind == .field && config[partitionFields].isEmpty ? partitionFields.name : nil,
+            kind == .time && config[partitionDuration] <= 0 ? partitionDuration.name : nil,
+            kind == .time && config[pathFormat].pattern.isEmpty ? pathFormat.name : nil,
+        ]
+        return missing.compactMap {
+            $0.map { ConfigProblem($0, "\(kind.rawValue) needs the setting \($0).") }
+        }
+    }
+
+    @Sendable private static func isHostLabel(_ text: String) -> Bool {
+        !text.isEmpty
+            && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) }
+    }
+
+    /// Returns a setting that selects an enum's case by the name of one of Confluent's classes. A class of another
+    /// package may behave differently, although its simple name is the same.
+    private static func javaClass<Choice: RawRepresentable<String> & CaseIterable & Sendable>(
+        _ name: String, default value: String? = nil, _ documentation: String
+    ) -> ConfigKey<Choice> {
+        let choices = Choice.allCases.map(\.rawValue).joined(separator: ", ")
+        return ConfigKey.className(name, default: value, "\(documentation) One of: \(choices).")
+            .map { className throws(InvalidValue) in
+                guard !className.contains(".") || className.hasPrefix("io.confluent.connect."),
+                    let choice = className.split(separator: ".").last.flatMap({
+                        Choice(rawValue: String($0))
+                    })
+                else {
+                    throw InvalidValue("The class must be one of Confluent's: \(choices).")
+                }
+                return choice
+            }
+    }
+
+    /// Resolves backslash escapes, which Java shares with JSON.
+    private static func unescaped(_ text: String) throws(InvalidValue) -> [UInt8] {
+        do { return Array((try JSONValue(parsing: "\"\(text)\"").string ?? "").utf8) } catch {
+            throw InvalidValue("The value has an invalid escape or an unescaped quotation mark.")
+        }
+    }
+}

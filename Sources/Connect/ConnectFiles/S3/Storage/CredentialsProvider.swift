@@ -1,0 +1,184 @@
+internal import Bytes
+internal import ConnectAPI
+internal import ConnectHTTP
+internal import HTTP
+internal import Platform
+internal import Ports
+internal import TextFormats
+
+/// The source of a connector's AWS credentials. It follows the default chain of the AWS SDKs: the connector's settings,
+/// environment variables, a web identity token, the shared credentials file, the container's role and the instance's.
+struct CredentialsProvider {
+    /// How long credentials are reused. AWS publishes new temporary ones at least five minutes before the old expire.
+    private static let lifetime = Duration.seconds(120)
+    private static let remedy =
+        "Set aws.access.key.id and aws.secret.access.key, or give the worker an AWS role."
+
+    private let http: InterruptibleHTTPClient
+    private let region: String
+    private let configured: AWSCredentials?
+    private let environment = HostProcess.environment.filter { !$0.value.isEmpty }
+    private var cached: (credentials: AWSCredentials, expiry: Duration)?
+
+    init(_ config: Config, http: InterruptibleHTTPClient) {
+        self.http = http
+        region = config[S3Settings.region]
+        let key = config[S3Settings.accessKey]
+        configured =
+            key.isEmpty
+            ? nil : AWSCredentials(accessKey: key, secretKey: config[S3Settings.secretKey].value)
+    }
+
+    /// The credentials that were used last, without a request for new ones.
+    var latest: AWSCredentials? { configured ?? cached?.credentials }
+
+    /// - Parameter now: the time of a monotonic clock.
+    mutating func credentials(at now: Duration) throws(ConnectError) -> AWSCredentials {
+        if let configured { return configured }
+        if let cached, now < cached.expiry { return cached.credentials }
+        let credentials = try load()
+        cached = (credentials, now + Self.lifetime)
+        return credentials
+    }
+
+    private func load() throws(ConnectError) -> AWSCredentials {
+        if let credentials = Self.read(
+            environment, "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN")
+        {
+            return credentials
+        }
+        if let file = environment["AWS_WEB_IDENTITY_TOKEN_FILE"],
+            let role = environment["AWS_ROLE_ARN"]
+        {
+            return try assume(role: role, token: try Self.text(of: file))
+        }
+        if let credentials = Self.read(
+            try profile(), "aws_access_key_id", "aws_secret_access_key", "aws_session_token")
+        {
+            return credentials
+        }
+        let relative = environment["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"].map {
+            "http://169.254.170.2" + $0
+        }
+        if let url = relative ?? environment["AWS_CONTAINER_CREDENTIALS_FULL_URI"] {
+            let token =
+                try environment["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"].map(Self.text)
+                ?? environment["AWS_CONTAINER_AUTHORIZATION_TOKEN"]
+            let headers = token.map { [HTTPHeaderField("Authorization", $0)] } ?? []
+            return try Self.read(
+                json: fetch(
+                    HTTPClientRequest(url: url, headers: headers), from: "the container agent"))
+        }
+        return try instanceCredentials()
+    }
+
+    /// Returns the settings of the selected profile in the shared credentials file, which need not exist.
+    private func profile() throws(ConnectError) -> [String: String] {
+        let path =
+            environment["AWS_SHARED_CREDENTIALS_FILE"]
+            ?? "\(environment["HOME"] ?? "")/.aws/credentials"
+        guard LinuxFileSystem().exists(path) else { return [:] }
+        let lines = try Self.text(of: path).split(whereSeparator: \.isNewline).map(
+            \.trimmedAsInJava)
+        let section = lines.drop { $0 != "[\(environment["AWS_PROFILE"] ?? "default")]" }
+            .dropFirst().prefix { $0.first != "[" }
+        let pairs = section.map { $0.split(separator: "=", maxSplits: 1).map(\.trimmedAsInJava) }
+            .filter { $0.count == 2 }
+        return Dictionary(pairs.map { ($0[0], $0[1]) }) { _, last in last }
+    }
+
+    private func assume(role: String, token: String) throws(ConnectError) -> AWSCredentials {
+        let session = environment["AWS_ROLE_SESSION_NAME"] ?? "martlet-connect"
+        let form =
+            "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=\(PercentEncoding.encode(role))"
+            + "&RoleSessionName=\(PercentEncoding.encode(session))&WebIdentityToken=\(PercentEncoding.encode(token))"
+        let request = HTTPClientRequest(
+            method: "POST",
+            url: environment["AWS_ENDPOINT_URL_STS"] ?? awsEndpoint(service: "sts", region: region),
+            headers: [HTTPHeaderField("Content-Type", "application/x-www-form-urlencoded")],
+            body: SharedBytes(utf8: form))
+        let response = try fetch(request, from: "AWS STS")
+        guard let key = response.element("AccessKeyId"),
+            let secret = response.element("SecretAccessKey")
+        else {
+            throw ConnectError(
+                .retriable, "The response of AWS STS has no credentials.", remedy: Self.remedy)
+        }
+        return AWSCredentials(
+            accessKey: key, secretKey: secret, sessionToken: response.element("SessionToken"))
+    }
+
+    /// Uses version 2 of the instance metadata service.
+    private func instanceCredentials() throws(ConnectError) -> AWSCredentials {
+        let base = environment["AWS_EC2_METADATA_SERVICE_ENDPOINT"] ?? "http://169.254.169.254"
+        let server = "the EC2 metadata service (the last source of AWS credentials)"
+        let latest = base + (base.hasSuffix("/") ? "latest" : "/latest")
+        let lifetime = HTTPHeaderField("X-aws-ec2-metadata-token-ttl-seconds", "60")
+        let session = try fetch(
+            HTTPClientRequest(
+                method: "PUT", url: "\(latest)/api/token", headers: [lifetime], body: .empty),
+            from: server)
+        var request = HTTPClientRequest(
+            url: "\(latest)/meta-data/iam/security-credentials/",
+            headers: [HTTPHeaderField("X-aws-ec2-metadata-token", session.body.utf8 ?? "")])
+        request.url += try fetch(request, from: server).body.utf8?.trimmedAsInJava ?? ""
+        return try Self.read(json: fetch(request, from: server))
+    }
+
+    private func fetch(_ request: HTTPClientRequest, from server: String) throws(ConnectError)
+        -> HTTPClientResponse
+    {
+        var request = request
+        (request.connectTimeout, request.timeout, request.responseBytesMax) = (
+            .seconds(2), .seconds(10), 1 << 16
+        )
+        let response: HTTPClientResponse
+        do { response = try http.perform(request, to: server) } catch {
+            throw ConnectError(error.kind, error.message, remedy: Self.remedy)
+        }
+        guard response.isSuccess else {
+            throw ConnectError(
+                response.status >= 500 || response.status == 429 ? .retriable : .failed,
+                "The request to \(server) returned HTTP \(response.status).", remedy: Self.remedy)
+        }
+        return response
+    }
+
+    private static func text(of path: String) throws(ConnectError) -> String {
+        do { return try LinuxFileSystem().text(of: path).trimmedAsInJava } catch {
+            throw ConnectError(
+                .failed, "The AWS credentials cannot be read: \(error).", remedy: remedy)
+        }
+    }
+
+    private static func read(
+        _ values: [String: String], _ key: String, _ secret: String, _ token: String
+    ) -> AWSCredentials? {
+        guard let key = values[key], let secret = values[secret] else { return nil }
+        return AWSCredentials(accessKey: key, secretKey: secret, sessionToken: values[token])
+    }
+
+    private static func read(json response: HTTPClientResponse) throws(ConnectError)
+        -> AWSCredentials
+    {
+        let json: JSONValue
+        do { json = try JSONValue(parsing: response.body.utf8 ?? "") } catch {
+            throw ConnectError(
+                .retriable, "The response for the AWS role is \(error).", remedy: remedy)
+        }
+        guard
+            let key = json["AccessKeyId"]?.string,
+            let secret = json["SecretAccessKey"]?.string
+        else {
+            throw ConnectError(
+                .retriable, "The response for the AWS role has no credentials.", remedy: remedy)
+        }
+        return AWSCredentials(
+            accessKey: key, secretKey: secret, sessionToken: json["Token"]?.string)
+    }
+}
+
+/// Returns the URL of an AWS service in a region.
+func awsEndpoint(service: String, region: String) -> String {
+    "https://\(service).\(region).amazonaws.com\(region.hasPrefix("cn-") ? ".cn" : "")"
+}

@@ -1,0 +1,77 @@
+internal import Bytes
+internal import ConnectFormats
+internal import Cryptography
+internal import Ports
+
+/// The AWS credentials that sign requests.
+struct AWSCredentials {
+    let accessKey: String
+    let secretKey: String
+    /// The token of temporary credentials.
+    var sessionToken: String?
+}
+
+/// AWS Signature Version 4 for S3, with the signature in the Authorization header.
+struct RequestSigner {
+    private static let timeFormat = DateFormat(constant: "yyyyMMdd'T'HHmmss'Z'")
+
+    let region: String
+    /// The value of the Host header.
+    let host: String
+
+    /// Adds the headers that authenticate `request`. The signature covers all its headers and its body.
+    ///
+    /// - Parameters:
+    ///   - path: the percent-encoded path.
+    ///   - query: the percent-encoded query, sorted by name, with `=` after every name.
+    ///   - now: the milliseconds since the Unix epoch.
+    func sign(
+        _ request: inout HTTPClientRequest, path: String, query: String,
+        credentials: AWSCredentials, now: Int64
+    ) throws(CryptographyError) {
+        let time = Self.timeFormat.format(now)
+        let bodyHash = Self.hex(try SHA256.hash(request.body ?? .empty))
+        request.headers += [
+            HTTPHeaderField("host", host), HTTPHeaderField("x-amz-content-sha256", bodyHash),
+            HTTPHeaderField("x-amz-date", time),
+        ]
+        if let token = credentials.sessionToken {
+            request.headers.append(HTTPHeaderField("x-amz-security-token", token))
+        }
+        let headers = request.headers.map { (name: $0.name.lowercased(), value: $0.value) }.sorted {
+            $0.name < $1.name
+        }
+        let names = headers.map(\.name).joined(separator: ";")
+        let canonical =
+            [request.method, path, query] + headers.map { "\($0.name):\($0.value)" } + [
+                "", names, bodyHash,
+            ]
+        let requestHash = Self.hex(
+            try SHA256.hash(SharedBytes(utf8: canonical.joined(separator: "\n"))))
+        let scopeParts = [String(time.prefix(8)), region, "s3", "aws4_request"]
+        let scope = scopeParts.joined(separator: "/")
+        // The signing key is derived by a chain of HMACs, and the signature is one more link of that chain.
+        var signature = SharedBytes(utf8: "AWS4" + credentials.secretKey)
+        for text in scopeParts + ["AWS4-HMAC-SHA256\n\(time)\n\(scope)\n\(requestHash)"] {
+            signature = try SHA256.hmac(SharedBytes(utf8: text), key: signature)
+        }
+        let fields =
+            "Credential=\(credentials.accessKey)/\(scope), SignedHeaders=\(names), Signature=\(Self.hex(signature))"
+        request.headers.append(HTTPHeaderField("Authorization", "AWS4-HMAC-SHA256 \(fields)"))
+    }
+
+    private static func hex(_ bytes: SharedBytes) -> String {
+        bytes.array.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+    }
+}
+
+extension HTTPClientResponse {
+    /// Returns the text of the first XML element with this name. AWS's responses need no more parsing than that.
+    func element(_ name: String) -> String? {
+        let pieces = body.array.split(separator: UInt8(ascii: "<"))
+        guard let piece = pieces.first(where: { $0.starts(with: "\(name)>".utf8) }) else {
+            return nil
+        }
+        return String(decoding: piece.dropFirst(name.utf8.count + 1), as: UTF8.self)
+    }
+}

@@ -1,0 +1,122 @@
+internal import ConnectAPI
+internal import ConnectFormats
+internal import SchemaFormats
+
+/// The names and the contents of the objects.
+struct ObjectLayout {
+    private enum Format {
+        case avro(AvroRecordEncoder, AvroCodec)
+        case json(JSONConverter)
+        case bytes
+    }
+
+    /// S3's limit on the length of a key, in bytes.
+    private static let keyLengthMax = 1_024
+
+    private let format: Format
+    /// The bytes after each record.
+    let separator: [UInt8]
+    /// The level of gzip, or nil for no compression.
+    let gzipLevel: Int32?
+    private let root: String
+    private let directoryDelimiter: String
+    private let fileDelimiter: String
+    private let offsetWidth: Int
+    private let fileExtension: String
+
+    init(_ config: Config) {
+        let plainExtension: String
+        switch config[S3Settings.format] {
+        case .avro:
+            let options = AvroOptions(
+                writesMetadata: config[AvroOptions.writesMetadata],
+                isEnhanced: config[S3Settings.enhancedAvro])
+            format = .avro(AvroRecordEncoder(options: options), config[S3Settings.avroCodec])
+            (separator, plainExtension) = ([], ".avro")
+        case .json:
+            format = .json(
+                JSONConverter(
+                    schemasEnabled: false, decimalFormat: config[S3Settings.decimalFormat]))
+            (separator, plainExtension) = ([UInt8(ascii: "\n")], ".json")
+        case .bytes:
+            format = .bytes
+            (separator, plainExtension) = (
+                config[S3Settings.bytesSeparator], config[S3Settings.bytesExtension]
+            )
+        }
+        let isGzip = config[S3Settings.compression] == .gzip && config[S3Settings.format] != .avro
+        gzipLevel = isGzip ? Int32(config[S3Settings.compressionLevel]) : nil
+        (directoryDelimiter, fileDelimiter) = (
+            config[S3Settings.directoryDelimiter], config[S3Settings.fileDelimiter]
+        )
+        root =
+            config[S3Settings.topicsDirectory].isEmpty
+            ? "" : config[S3Settings.topicsDirectory] + directoryDelimiter
+        offsetWidth = config[S3Settings.offsetWidth]
+        fileExtension = plainExtension + (isGzip ? ".gz" : "")
+    }
+
+    /// Returns the key of the object that starts with `first`. It has the topic from before any transform, because
+    /// only that topic makes the key unique.
+    func key(startingWith first: SinkRecord, in directory: String) -> String {
+        let (topic, digits) = (first.origin.topic, String(first.offset))
+        let offset = String(repeating: "0", count: max(offsetWidth - digits.count, 0)) + digits
+        let name =
+            [topic, String(first.origin.partition), offset].joined(separator: fileDelimiter)
+            + fileExtension
+        return root + [topic, directory, name].joined(separator: directoryDelimiter)
+    }
+
+    /// Throws if S3 could reject the key of an object that starts with this record, which would block the partition.
+    func checkKeyLength(of record: SinkRecord, in directory: String) throws(ConnectError) {
+        let repeated =
+            record.origin.topic.utf8.count + directoryDelimiter.utf8.count
+            + fileDelimiter.utf8.count
+        // A partition number has at most 10 digits, and an offset at most 19.
+        let numbers = 10 + max(offsetWidth, 19)
+        let length =
+            root.utf8.count + 2 * repeated + directory.utf8.count + numbers
+            + fileExtension.utf8.count
+        guard length > Self.keyLengthMax else { return }
+        throw ConnectError(
+            .data, "The object's key could exceed S3's limit of \(Self.keyLengthMax) bytes.",
+            remedy: "Shorten topics.dir or the partition fields, or configure a dead-letter topic.")
+    }
+
+    /// Returns the key of a partition's journal. Query engines ignore directories that start with an underscore.
+    func journalKey(of partition: SinkPartition, connector: String) -> String {
+        root
+            + ["_rotations", connector, partition.description].joined(separator: directoryDelimiter)
+    }
+
+    /// Returns the writer of a new Avro file, or nil for another format. All records of the file must have the schema
+    /// of `first`.
+    func makeContainer(startingWith first: ConnectRecord) throws(ConnectError)
+        -> AvroContainerWriter?
+    {
+        guard case .avro(let encoder, let codec) = format else { return nil }
+        let schema = try encoder.schema(for: first.value.schema)
+        let syncMarker = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
+        do {
+            return try AvroContainerWriter(schema: schema, codec: codec, syncMarker: syncMarker)
+        } catch {
+            throw ConnectError(.fatal, error.description)
+        }
+    }
+
+    func encode(_ record: ConnectRecord) throws(ConnectError) -> [UInt8] {
+        switch format {
+        case .avro(let encoder, _): return try encoder.encode(record.value)
+        case .json(let converter):
+            return try converter.encode(record.value, topic: record.topic) ?? []
+        case .bytes: break
+        }
+        guard case .bytes(let bytes) = record.value.value else {
+            throw ConnectError(
+                .data,
+                "ByteArrayFormat needs bytes, but the value has the type \(record.value.value.typeName).",
+                remedy: "Set value.converter to ByteArrayConverter.")
+        }
+        return bytes
+    }
+}

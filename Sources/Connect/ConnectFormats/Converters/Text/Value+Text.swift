@@ -1,0 +1,119 @@
+internal import Bytes
+public import ConnectAPI
+internal import Model
+internal import TextFormats
+
+/// The date formats of literals. They use UTC.
+enum LiteralFormat {
+    static let date = DateFormat(constant: "yyyy-MM-dd")
+    static let time = DateFormat(constant: "HH:mm:ss.SSS'Z'")
+    static let timestamp = DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ss.SSS'Z'")
+    static let javaDate = DateFormat(constant: "EEE MMM dd HH:mm:ss zzz y")
+}
+
+extension Value {
+    /// The milliseconds since the Unix epoch of a date, a time or a timestamp, or nil for any other value.
+    public var epochMillis: Int64? {
+        if case .date(let days) = self { return Int64(days) * Int64.millisPerDay }
+        if case .time(let millis) = self { return Int64(millis) }
+        if case .timestamp(let millis) = self { return millis }
+        return nil
+    }
+
+    /// The text of Java's `toString`, such as `Struct{id=1,tags=[a, b]}`. Bytes appear as Base64.
+    public var javaText: String {
+        switch self {
+        case .null: return "null"
+        case .boolean(let flag): return String(flag)
+        case .int8, .int16, .int32, .int64: return String(integer ?? 0)
+        case .float32(let number): return number.javaText
+        case .float64(let number): return number.javaText
+        case .string(let text): return text
+        case .bytes(let bytes): return SharedBytes(bytes).base64
+        case .decimal(let number): return number.description
+        case .date, .time, .timestamp: return LiteralFormat.javaDate.format(epochMillis ?? 0)
+        case .array(let elements): return "[\(elements.map(\.javaText).joined(separator: ", "))]"
+        case .map(let entries):
+            return
+                "{\(entries.map { "\($0.key.javaText)=\($0.value.javaText)" }.joined(separator: ", "))}"
+        case .struct(let contents):
+            let present = zip(contents.schema.fields, contents.values).filter { !$1.isNull }
+            return "Struct{\(present.map { "\($0.name)=\($1.javaText)" }.joined(separator: ","))}"
+        }
+    }
+
+    /// The text of Kafka's `Values.convertToString`, which resembles JSON. `SchemaAndValue(inferringFrom:)` parses it.
+    public var literalText: String {
+        switch self {
+        case .null, .boolean, .int8, .int16, .int32, .int64, .float32, .float64, .string, .bytes,
+            .decimal:
+            return javaText
+        case .date, .time, .timestamp:
+            // Kafka selects the format by the value, because Java represents all three types by one class.
+            let millis = epochMillis ?? 0
+            if (0..<Int64.millisPerDay).contains(millis) {
+                return LiteralFormat.time.format(millis)
+            }
+            return (millis % Int64.millisPerDay == 0 ? LiteralFormat.date : LiteralFormat.timestamp)
+                .format(millis)
+        case .array(let elements): return "[\(elements.map(\.nestedText).joined(separator: ","))]"
+        case .map(let entries):
+            return
+                "{\(entries.map { "\($0.key.nestedText):\($0.value.nestedText)" }.joined(separator: ","))}"
+        case .struct(let contents):
+            return Value.map(
+                contents.schema.fields.map { MapEntry($0.name, contents.valueOrDefault($0)) }
+            ).literalText
+        }
+    }
+
+    /// Appends bytes that are equal for equal keys of a map. A dictionary of `Value`s would take quadratic time for
+    /// keys that are NaN, and for strings with many combining marks.
+    fileprivate func appendIdentity(to bytes: inout [UInt8]) {
+        var (text, children): (String, [Value]) = ("", [])
+        switch self {
+        case .array(let elements): children = elements
+        case .map(let entries): children = entries.flatMap { [$0.key, $0.value] }
+        case .struct(let contents): children = contents.values
+        case .decimal(let number):
+            text = "\(number.scale) \(SharedBytes(number.unscaledBytes).base64)"
+        case .date, .time, .timestamp: text = String(epochMillis ?? 0)
+        case .null, .boolean, .int8, .int16, .int32, .int64, .float32, .float64, .string, .bytes:
+            text = javaText
+        }
+        bytes += "\(typeName) \(children.count) \(text.utf8.count) \(text)".utf8
+        for child in children { child.appendIdentity(to: &bytes) }
+    }
+
+    private var nestedText: String {
+        guard logicalType == nil, kind == .string || kind == .bytes else { return literalText }
+        let escaped = javaText.utf8.flatMap {
+            "\\\"".utf8.contains($0) ? [UInt8(ascii: "\\"), $0] : [$0]
+        }
+        return "\"\(String(decoding: escaped, as: UTF8.self))\""
+    }
+}
+
+extension [MapEntry] {
+    /// Returns the entries with distinct keys. A repeated key keeps its first position and takes its last value.
+    package func mergingDuplicateKeys() -> [MapEntry] {
+        guard count > 1 else { return self }
+        // `Identifier` compares bytes, whereas `String` would merge canonically equivalent keys.
+        var named = [Identifier: Int](minimumCapacity: count)
+        var others: [[UInt8]: Int] = [:]
+        var merged: [MapEntry] = []
+        merged.reserveCapacity(count)
+        for entry in self {
+            let name = entry.key.string.map { Identifier($0) }
+            var identity: [UInt8] = []
+            if name == nil { entry.key.appendIdentity(to: &identity) }
+            if let index = name.map({ named[$0] }) ?? others[identity] {
+                merged[index].value = entry.value
+                continue
+            }
+            if let name { named[name] = merged.count } else { others[identity] = merged.count }
+            merged.append(entry)
+        }
+        return merged
+    }
+}

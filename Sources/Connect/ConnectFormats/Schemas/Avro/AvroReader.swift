@@ -1,0 +1,320 @@
+internal import ConnectAPI
+internal import SchemaFormats
+internal import TextFormats
+
+/// The Connect schema of one Avro type, and the means of converting values of that type.
+struct AvroReader {
+    indirect enum Shape {
+        case scalar
+        case symbols([String])
+        /// An array, or a map with string keys.
+        case elements(AvroReader)
+        /// An array of records that represents a map.
+        case entries(key: AvroReader, value: AvroReader)
+        case fields([AvroReader])
+        /// For each branch of a union, the position of its field in the struct, or nil for null.
+        case union([Int?], fields: [AvroReader])
+    }
+
+    var schema: Schema
+    let shape: Shape
+
+    func value(_ value: AvroValue, _ expansion: inout ValueExpansion) throws(ConnectError) -> Value
+    {
+        switch (shape, value) {
+        case (.union(let positions, let fields), .union(let branch, let inner)):
+            guard let position = positions[branch] else { return .null }
+            // The struct of a union has a field for every branch.
+            try expansion.add(fields.count)
+            var union = Struct(schema)
+            union.values[position] = try fields[position].value(inner, &expansion)
+            return .struct(union)
+        case (_, .union(_, let inner)): return try self.value(inner, &expansion)
+        case (.symbols(let symbols), .enumeration(let symbol)): return .string(symbols[symbol])
+        case (.elements(let reader), .array(let elements)):
+            return .array(
+                try elements.map { element throws(ConnectError) in
+                    try reader.value(element, &expansion)
+                })
+        case (.elements(let reader), .map(let entries)):
+            return .map(
+                try entries.map { entry throws(ConnectError) in
+                    MapEntry(entry.key, try reader.value(entry.value, &expansion))
+                }.mergingDuplicateKeys())
+        case (.entries(let keys, let values), .array(let elements)):
+            var entries: [MapEntry] = []
+            for case .record(let pair) in elements {
+                entries.append(
+                    MapEntry(
+                        key: try keys.value(pair[0], &expansion),
+                        value: try values.value(pair[1], &expansion)))
+            }
+            return .map(entries.mergingDuplicateKeys())
+        case (.fields(let readers), .record(let values)):
+            return .struct(
+                Struct(
+                    schema,
+                    values: try readers.indices.map { index throws(ConnectError) in
+                        try readers[index].value(values[index], &expansion)
+                    }))
+        default:
+            guard let scalar = Self.scalar(value, as: schema) else {
+                throw ConnectError(.data, "A value is out of range for the schema \(schema).")
+            }
+            return scalar
+        }
+    }
+
+    private static func scalar(_ value: AvroValue, as schema: Schema?) -> Value? {
+        switch value {
+        case .null: return .null
+        case .boolean(let flag): return .boolean(flag)
+        case .int(let number): return Value(integer: Int64(number), as: schema ?? .int32)
+        case .long(let number): return Value(integer: number, as: schema ?? .int64)
+        case .float(let number): return .float32(number)
+        case .double(let number): return .float64(number)
+        case .string(let text): return .string(text)
+        case .bytes(let bytes):
+            guard case .decimal(let scale) = schema?.logicalType else { return .bytes(bytes) }
+            return BigDecimal(unscaledBytes: bytes, scale: scale).map(Value.decimal)
+        case .array, .map, .record, .enumeration, .union: return nil
+        }
+    }
+
+    /// Unwraps schemaless data from the record that has one optional field for each type.
+    static func schemaless(_ value: AvroValue) -> Value {
+        guard case .record(let fields) = value else { return .null }
+        for case .union(_, let inner) in fields where inner != .null {
+            guard case .array(let elements) = inner else { return scalar(inner, as: nil) ?? .null }
+            // The last field contains the entries of a map.
+            guard case .union(_, .array) = fields.last else {
+                return .array(elements.map(schemaless))
+            }
+            var entries: [MapEntry] = []
+            for case .record(let pair) in elements where pair.count == 2 {
+                entries.append(MapEntry(key: schemaless(pair[0]), value: schemaless(pair[1])))
+            }
+            return .map(entries.mergingDuplicateKeys())
+        }
+        return .null
+    }
+}
+
+/// The derivation of a Connect schema from an Avro schema. It reverses `AvroSchemaWriter`.
+struct AvroReaderBuilder {
+    private let avro: AvroSchema
+    private let options: AvroOptions
+    private(set) var expansion = SchemaExpansion()
+    private var defaultExpansion = ValueExpansion(payloadSize: 0)
+    private var defaultDecoder: AvroDefaultDecoder
+    /// The decoded `connect.default` of each type. A type is converted once for each of its uses.
+    private var connectDefaults: [AvroTypeID: AvroValue] = [:]
+
+    init(_ avro: AvroSchema, options: AvroOptions) {
+        self.avro = avro
+        self.options = options
+        defaultDecoder = AvroDefaultDecoder(avro)
+    }
+
+    /// - Parameter fieldDefault: The default of the field that has this type.
+    mutating func reader(
+        for id: AvroTypeID, isOptional: Bool = false, fieldDefault: AvroValue? = nil, depth: Int = 0
+    ) throws(ConnectError) -> AvroReader {
+        let type = avro[id]
+        let annotations = JSONValue.object(type.properties)
+        try expansion.visit(depth: depth, cost: 1 + annotations.weight / 16)
+        if case .union(let branches) = type.kind, branches.count == 2,
+            let null = type.position(of: "null")
+        {
+            return try reader(for: branches[1 - null], isOptional: true, depth: depth)
+        }
+        var (builder, shape) = try structure(of: type, depth: depth + 1)
+        builder.isOptional = builder.isOptional || isOptional
+        if options.writesMetadata {
+            builder.doc = annotations["connect.doc"]?.string
+            builder.apply(annotations: annotations)
+        }
+        builder.merge(
+            type.properties.filter { $0.name.hasPrefix("avro") }.map {
+                .init($0.name, $0.value.string ?? $0.value.text())
+            })
+        let name = annotations["connect.name"]?.string ?? type.name?.fullName
+        if builder.name == nil, name?.hasPrefix(AvroOptions.unnamedRecord) == false {
+            builder.name = name
+        }
+        var defaultValue = fieldDefault
+        if let json = annotations["connect.default"] {
+            defaultValue = try connectDefault(json, of: id)
+        } else if fieldDefault != nil, options.writesMetadata {
+            builder.setParameter(AvroOptions.fieldDefault, "true")
+        }
+        var reader = AvroReader(schema: builder.build(), shape: shape)
+        // A struct contains its schema, so it cannot be the default of that schema.
+        if let defaultValue, builder.kind != .struct {
+            try expansion.visit(depth: depth, cost: defaultValue.weight / 16)
+            builder.defaultValue = try reader.value(defaultValue, &defaultExpansion)
+            reader.schema = builder.build()
+        }
+        return reader
+    }
+
+    private mutating func connectDefault(_ json: JSONValue, of id: AvroTypeID) throws(ConnectError)
+        -> AvroValue
+    {
+        if let known = connectDefaults[id] { return known }
+        let value = try mappingPayloadError { () throws(PayloadError) in
+            try defaultDecoder.value(json, as: id)
+        }
+        connectDefaults[id] = value
+        return value
+    }
+
+    private mutating func structure(of type: AvroType, depth: Int) throws(ConnectError) -> (
+        SchemaBuilder, AvroReader.Shape
+    ) {
+        switch type.kind {
+        case .null:
+            throw ConnectError(.data, "Connect has no equivalent of a null type outside a union.")
+        case .boolean: return (SchemaBuilder(.boolean), .scalar)
+        case .float: return (SchemaBuilder(.float32), .scalar)
+        case .double: return (SchemaBuilder(.float64), .scalar)
+        case .string: return (SchemaBuilder(.string), .scalar)
+        case .int, .long: return (Self.integer(type), .scalar)
+        case .bytes, .fixed: return (Self.bytes(type), .scalar)
+        case .enumeration(let symbols):
+            try expansion.visit(
+                depth: depth, cost: symbols.reduce(0) { $0 + 1 + $1.utf8.count / 128 })
+            return (enumeration(type, symbols: symbols), .symbols(symbols))
+        case .map(let values):
+            let values = try reader(for: values, depth: depth)
+            return (SchemaBuilder(keys: .string, values: values.schema), .elements(values))
+        case .array(let items):
+            guard let fields = entryFields(of: avro[items]) else {
+                let items = try reader(for: items, depth: depth)
+                return (SchemaBuilder(arrayOf: items.schema), .elements(items))
+            }
+            let (key, value) = (
+                try reader(for: fields[0].type, depth: depth),
+                try reader(for: fields[1].type, depth: depth)
+            )
+            return (
+                SchemaBuilder(keys: key.schema, values: value.schema),
+                .entries(key: key, value: value)
+            )
+        case .record(let fields): return try record(type, fields: fields, depth: depth)
+        case .union(let branches): return try union(branches, depth: depth)
+        }
+    }
+
+    private static func integer(_ type: AvroType) -> SchemaBuilder {
+        switch (type.logicalType, type.label, type.property("connect.type")?.string) {
+        case (.date, _, _): SchemaBuilder(logical: .date)
+        case (.time(.millis), _, _): SchemaBuilder(logical: .time)
+        case (.timestamp(.millis), _, _): SchemaBuilder(logical: .timestamp)
+        case (_, "long", _): SchemaBuilder(.int64)
+        case (_, _, "int8"): SchemaBuilder(.int8)
+        case (_, _, "int16"): SchemaBuilder(.int16)
+        default: SchemaBuilder(.int32)
+        }
+    }
+
+    private static func bytes(_ type: AvroType) -> SchemaBuilder {
+        var builder = SchemaBuilder(.bytes)
+        // Connect also allows the scales that make the logical type invalid in Avro, such as a negative one.
+        if type.property("logicalType")?.string == "decimal" {
+            builder = SchemaBuilder(
+                logical: .decimal(
+                    scale: type.property("scale")?.number.flatMap { Int32($0.text) } ?? 0))
+            if let precision = type.property("precision")?.number?.text,
+                precision != "\(AvroOptions.defaultPrecision)"
+            {
+                builder.setParameter(AvroOptions.precision, precision)
+            }
+        }
+        if case .fixed(let size) = type.kind {
+            builder.setParameter(AvroOptions.fixedSize, String(size))
+        }
+        return builder
+    }
+
+    private func enumeration(_ type: AvroType, symbols: [String]) -> SchemaBuilder {
+        var builder = SchemaBuilder(.string)
+        if options.writesMetadata, let name = type.name?.name {
+            if let doc = type.doc { builder.setParameter(AvroOptions.enumDocPrefix + name, doc) }
+            if let symbol = type.defaultSymbol {
+                builder.setParameter(AvroOptions.enumDefaultPrefix + name, symbols[symbol])
+            }
+        }
+        builder.setParameter(AvroOptions.enumeration, type.label)
+        builder.parameters += symbols.map {
+            Schema.Parameter("\(AvroOptions.enumeration).\($0)", $0)
+        }
+        return builder
+    }
+
+    private func entryFields(of type: AvroType) -> [AvroField]? {
+        guard
+            type.label == AvroOptions.mapEntry
+                || type.property("connect.internal.type")?.string == "MapEntry",
+            case .record(let fields) = type.kind, fields.map(\.name) == ["key", "value"]
+        else { return nil }
+        return fields
+    }
+
+    private mutating func record(_ type: AvroType, fields: [AvroField], depth: Int)
+        throws(ConnectError) -> (SchemaBuilder, AvroReader.Shape)
+    {
+        var (builder, readers) = (SchemaBuilder(.struct), [AvroReader]())
+        if options.writesMetadata, let doc = type.doc {
+            builder.setParameter(AvroOptions.recordDoc, doc)
+        }
+        for field in fields {
+            if options.writesMetadata, let doc = field.doc {
+                builder.parameters.append(
+                    Schema.Parameter(AvroOptions.fieldDocPrefix + field.name, doc))
+            }
+            let reader = try reader(for: field.type, fieldDefault: field.defaultValue, depth: depth)
+            builder.addField(field.name, reader.schema)
+            readers.append(reader)
+        }
+        return (builder, .fields(readers))
+    }
+
+    private mutating func union(_ branches: [AvroTypeID], depth: Int) throws(ConnectError) -> (
+        SchemaBuilder, AvroReader.Shape
+    ) {
+        var builder = SchemaBuilder(.struct, name: AvroOptions.union)
+        var (positions, readers, names) = ([Int?](), [AvroReader](), Set<String>())
+        for branch in branches {
+            let type = avro[branch]
+            guard type.label != "null" else {
+                builder.isOptional = true
+                positions.append(nil)
+                continue
+            }
+            let name = options.isEnhanced ? type.label : type.label.unqualified
+            guard names.insert(name).inserted else {
+                throw ConnectError(
+                    .data, "Several branches of a union have the name \(name).",
+                    remedy: "Set enhanced.avro.schema.support=true.")
+            }
+            positions.append(readers.count)
+            readers.append(try reader(for: branch, isOptional: true, depth: depth))
+            builder.addField(name, readers[readers.count - 1].schema)
+        }
+        return (builder, .union(positions, fields: readers))
+    }
+}
+
+extension AvroValue {
+    /// An estimate of the work to convert the value.
+    fileprivate var weight: Int {
+        switch self {
+        case .array(let values), .record(let values): values.reduce(1) { $0 + $1.weight }
+        case .map(let entries): entries.reduce(1) { $0 + $1.key.utf8.count / 64 + $1.value.weight }
+        case .union(_, let inner): inner.weight
+        case .bytes(let bytes): 1 + bytes.count
+        case .null, .boolean, .int, .long, .float, .double, .string, .enumeration: 1
+        }
+    }
+}

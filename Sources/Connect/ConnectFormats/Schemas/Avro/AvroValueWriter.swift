@@ -1,0 +1,180 @@
+internal import ConnectAPI
+internal import SchemaFormats
+
+/// The conversion of Connect values to an Avro schema. Fields are matched by name, so the schema need not be the one
+/// that `AvroSchemaWriter` derives.
+struct AvroValueWriter {
+    let schema: AvroSchema
+    let options: AvroOptions
+    /// The number of `Anything` records around the current value. A registered schema with that name can contain itself
+    /// in a field that is not optional, so the nesting of the value does not bound the recursion.
+    private var anythingDepth = 0
+
+    init(schema: AvroSchema, options: AvroOptions) {
+        (self.schema, self.options) = (schema, options)
+    }
+
+    func value(_ value: Value, _ source: Schema?, as id: AvroTypeID) throws(ConnectError)
+        -> AvroValue
+    {
+        switch (schema.kind(of: id), value) {
+        case (.union, .struct(let union)) where union.schema.name == AvroOptions.union:
+            let field = union.selectedField
+            return try self.value(
+                field.map { union.values[$0.index] } ?? .null, field?.schema, as: id)
+        case (.union(let branches), _):
+            guard let branch = branch(for: value, source, among: branches) else {
+                throw ConnectError(value, isNot: "any branch of the union")
+            }
+            return .union(branch, try self.value(value, source, as: branches[branch]))
+        case (.record(let fields), _)
+        where source == nil && schema[id].label == AvroOptions.anything:
+            return try anything(value, fields: fields)
+        case (.record(let fields), .struct(let contents)):
+            return try record(contents, fields: fields)
+        case (.array(let items), .array(let elements)):
+            return .array(
+                try elements.map { element throws(ConnectError) in
+                    try self.value(element, source?.valueSchema, as: items)
+                })
+        case (.array(let items), .map(let entries)):
+            guard case .record(let fields) = schema.kind(of: items), fields.count == 2 else {
+                break
+            }
+            return .array(
+                try entries.map { entry throws(ConnectError) in
+                    .record([
+                        try self.value(entry.key, source?.keySchema, as: fields[0].type),
+                        try self.value(entry.value, source?.valueSchema, as: fields[1].type),
+                    ])
+                })
+        case (.map(let values), .map(let entries)):
+            return .map(
+                try entries.map { entry throws(ConnectError) in
+                    guard let key = entry.key.string else {
+                        throw ConnectError(entry.key, isNot: "the key of a map")
+                    }
+                    return AvroValue.Entry(
+                        key: key,
+                        value: try self.value(entry.value, source?.valueSchema, as: values))
+                })
+        default: if let scalar = scalar(value, as: id) { return scalar }
+        }
+        throw ConnectError(value, isNot: "the Avro type \(schema[id].label)")
+    }
+
+    private func record(_ contents: Struct, fields: [AvroField]) throws(ConnectError) -> AvroValue {
+        let own = contents.schema.fields
+        var values: [AvroValue] = []
+        values.reserveCapacity(fields.count)
+        for (position, field) in fields.enumerated() {
+            let source =
+                position < own.count && own[position].name == field.name
+                ? own[position]
+                : contents.schema.field(field.name)
+                    ?? scrubbedField(field.name, of: own, hint: position)
+            do throws(ConnectError) {
+                if let source {
+                    let given = contents.value(of: source, keepsNull: options.keepsNull)
+                    values.append(try value(given, source.schema, as: field.type))
+                } else if let defaultValue = field.defaultValue {
+                    values.append(defaultValue)
+                } else {
+                    values.append(try value(.null, nil, as: field.type))
+                }
+            } catch {
+                throw error.inside(field.name)
+            }
+        }
+        return .record(values)
+    }
+
+    private func scrubbedField(_ name: String, of fields: [Field], hint: Int) -> Field? {
+        guard options.scrubsNames else { return nil }
+        if hint < fields.count, fields[hint].name.scrubbed == name { return fields[hint] }
+        return fields.first { $0.name.scrubbed == name }
+    }
+
+    /// Wraps a schemaless value in the record that has one optional field for each type.
+    private func anything(_ value: Value, fields: [AvroField]) throws(ConnectError) -> AvroValue {
+        let names: [Schema.Kind: String] = [
+            .int8: "int", .int16: "int", .int32: "int", .int64: "long", .float32: "float",
+            .float64: "double",
+        ]
+        let name = value.kind.map { names[$0] ?? $0.rawValue }
+        guard value.kind != .struct, value.logicalType == nil else {
+            throw ConnectError(value, isNot: "schemaless data")
+        }
+        guard anythingDepth < AvroLimits.valueDepthMax else {
+            throw ConnectError(
+                .data, "The value is nested more than \(AvroLimits.valueDepthMax) levels deep.")
+        }
+        var inner = self
+        inner.anythingDepth += 1
+        return .record(
+            try fields.map { field throws(ConnectError) in
+                try inner.value(field.name == name ? value : .null, nil, as: field.type)
+            })
+    }
+
+    private func scalar(_ value: Value, as id: AvroTypeID) -> AvroValue? {
+        switch (schema.kind(of: id), value) {
+        case (.null, .null): .null
+        case (.boolean, .boolean(let flag)): .boolean(flag)
+        case (.int, _): value.underlyingInteger.flatMap(Int32.init(exactly:)).map { .int($0) }
+        case (.long, _): value.underlyingInteger.map { .long($0) }
+        case (.float, _): value.floatingPoint.map { .float(Float($0)) }
+        case (.double, _): value.floatingPoint.map { .double($0) }
+        case (.string, .string(let text)): .string(text)
+        case (.enumeration, .string(let symbol)):
+            schema[id].position(of: symbol).map { .enumeration($0) }
+        case (.bytes, .bytes(let bytes)): .bytes(bytes)
+        case (.fixed(let size), .bytes(let bytes)) where bytes.count == size: .bytes(bytes)
+        case (.bytes, .decimal(let number)): decimal(number, as: id, size: 0)
+        case (.fixed(let size), .decimal(let number)): decimal(number, as: id, size: size)
+        default: nil
+        }
+    }
+
+    /// Returns nil if the number would need rounding to have the scale of the type, or if the fixed type is larger
+    /// than `BigDecimal.paddedBytesMax`.
+    private func decimal(_ number: BigDecimal, as id: AvroTypeID, size: Int) -> AvroValue? {
+        guard size <= BigDecimal.paddedBytesMax else { return nil }
+        var scale = number.scale
+        if case .decimal(_, let declared) = schema[id].logicalType { scale = Int32(declared) }
+        return number.rescaled(to: scale).map { .bytes($0.unscaledBytes(paddedTo: size)) }
+    }
+
+    /// Returns the branch that has the name of the value's schema, or else the first one of the most similar type.
+    private func branch(for value: Value, _ source: Schema?, among branches: [AvroTypeID]) -> Int? {
+        if branches.count == 2,
+            let null = branches.firstIndex(where: { schema.kind(of: $0).keyword == "null" })
+        {
+            return value.isNull ? null : 1 - null
+        }
+        if !value.isNull, let name = source?.name,
+            let named = branches.firstIndex(where: { schema[$0].label == name })
+        {
+            return named
+        }
+        let keywords: [String] =
+            switch value.kind {
+            case nil: ["null"]
+            case .int8, .int16, .int32: ["int", "long", "float", "double"]
+            case .int64: ["long", "double"]
+            case .float32: ["float", "double"]
+            case .float64: ["double"]
+            case .boolean: ["boolean"]
+            case .string: ["string", "enum"]
+            case .bytes:
+                source?.parameter(AvroOptions.fixedSize) == nil
+                    ? ["bytes", "fixed"] : ["fixed", "bytes"]
+            case .array: ["array"]
+            case .map: ["map", "array"]
+            case .struct: ["record"]
+            }
+        return keywords.lazy.compactMap { keyword in
+            branches.firstIndex { schema.kind(of: $0).keyword == keyword }
+        }.first
+    }
+}

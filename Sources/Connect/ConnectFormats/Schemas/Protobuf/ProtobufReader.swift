@@ -1,0 +1,303 @@
+internal import ConnectAPI
+internal import SchemaFormats
+internal import TextFormats
+
+/// The Connect schema of one Protobuf type, and the means of converting values of that type.
+struct ProtobufReader {
+    /// The source of one field of a struct.
+    enum Member {
+        case field(ProtobufField, ProtobufReader)
+        /// A oneof, as a struct of its members.
+        case oneof(ProtobufReader)
+    }
+
+    indirect enum Shape {
+        case scalar
+        case enumeration(ProtobufEnum)
+        /// A message that corresponds to the logical type of the schema.
+        case logical
+        /// A wrapper message, whose only field has this kind.
+        case wrapper(ProtobufField.Kind)
+        case elements(ProtobufReader)
+        /// A map, with the reader of its entries as structs.
+        case entries(ProtobufReader)
+        case members([Member])
+    }
+
+    let schema: Schema
+    let shape: Shape
+
+    func value(_ value: ProtobufValue, _ expansion: inout ValueExpansion) throws(ConnectError)
+        -> Value
+    {
+        var converted: Value?
+        switch shape {
+        case .scalar: converted = scalar(value)
+        case .wrapper(let kind): converted = scalar(value.fields[1] ?? .zero(of: kind))
+        case .logical: converted = try logical(value.fields, &expansion)
+        case .enumeration(let type):
+            // Java's library names an unknown constant in this way.
+            let number = Int32(clamping: Self.integer(value))
+            converted = .string(
+                type.name(of: number) ?? "UNKNOWN_ENUM_VALUE_\(type.name)_\(number)")
+        case .elements(let reader), .entries(let reader):
+            var elements: [Value] = []
+            for element in value.elements { elements.append(try reader.value(element, &expansion)) }
+            guard schema.kind == .map else { return .array(elements) }
+            return .map(
+                elements.compactMap(\.struct).map {
+                    MapEntry(key: $0.values[0], value: $0.values[1])
+                }.mergingDuplicateKeys())
+        case .members(let members):
+            try expansion.add(members.count)
+            var values: [Value] = []
+            for member in members {
+                values.append(try Self.value(of: member, in: value.fields, &expansion))
+            }
+            converted = .struct(Struct(schema, values: values))
+        }
+        guard let converted else {
+            throw ConnectError(.data, "A value is out of range for the schema \(schema).")
+        }
+        return converted
+    }
+
+    private static func value(
+        of member: Member, in fields: ProtobufValue.Fields, _ expansion: inout ValueExpansion
+    ) throws(ConnectError) -> Value {
+        switch member {
+        case .oneof(let reader):
+            let union = try reader.value(.message(fields), &expansion)
+            return union.struct?.selectedField == nil ? .null : union
+        case .field(let field, let reader):
+            if let value = fields[field.number] { return try reader.value(value, &expansion) }
+            if field.hasPresence, reader.schema.isOptional { return .null }
+            return try reader.value(
+                field.label == .repeated ? .list([]) : .zero(of: field.kind), &expansion)
+        }
+    }
+
+    private func scalar(_ value: ProtobufValue) -> Value? {
+        switch value {
+        case .bool(let flag): .boolean(flag)
+        case .int, .uint: Value(integer: Self.integer(value), as: schema)
+        case .float(let number): .float32(number)
+        case .double(let number): .float64(number)
+        case .string(let text): .string(text)
+        case .bytes(let bytes): .bytes(bytes)
+        case .message, .list: nil
+        }
+    }
+
+    /// Returns the number of an integer field. As in Java, a `uint64` keeps its bits.
+    private static func integer(_ value: ProtobufValue?) -> Int64 {
+        if case .uint(let number) = value { return Int64(bitPattern: number) }
+        if case .int(let number) = value { return number }
+        return 0
+    }
+
+    private func logical(_ fields: ProtobufValue.Fields, _ expansion: inout ValueExpansion)
+        throws(ConnectError) -> Value?
+    {
+        // The wide type prevents an overflow, whatever the fields contain.
+        let parts = (1...4).map { Int128(Self.integer(fields[$0])) }
+        switch schema.logicalType {
+        case .decimal(let scale):
+            guard case .bytes(let bytes) = fields[1] ?? .bytes([]) else { return nil }
+            let number = Int32(exactly: parts[2]).flatMap {
+                BigDecimal(unscaledBytes: bytes.isEmpty ? [0] : bytes, scale: $0)
+            }
+            guard let number else { return nil }
+            // Without the option that states it, the schema's scale is only a placeholder.
+            return try expansion.rescaled(number, to: scale)
+        case .date:
+            guard let year = Int32(exactly: parts[0]), (0...12).contains(parts[1]),
+                (0...31).contains(parts[2])
+            else { return nil }
+            let date = CivilDate(
+                year: Int64(year), month: max(Int64(parts[1]), 1), day: max(Int64(parts[2]), 1))
+            return Int32(exactly: date.daysSince1970).map(Value.date)
+        case .time:
+            let seconds = parts[0] * 3_600 + parts[1] * 60 + parts[2]
+            return Int32(exactly: seconds * 1_000 + parts[3] / 1_000_000).map(Value.time)
+        case .timestamp:
+            return Int64(exactly: parts[0] * 1_000 + parts[1] / 1_000_000).map(Value.timestamp)
+        case nil: return nil
+        }
+    }
+}
+
+/// The derivation of a Connect schema from a Protobuf message. It reverses `ProtobufSchemaWriter`.
+struct ProtobufReaderBuilder {
+    private typealias Structure = (builder: SchemaBuilder, shape: ProtobufReader.Shape)
+
+    private let types: ProtobufTypes
+    private let options: ProtobufOptions
+    private(set) var expansion = SchemaExpansion()
+
+    init(types: ProtobufTypes, options: ProtobufOptions) {
+        self.types = types
+        self.options = options
+    }
+
+    mutating func reader(for message: ProtobufMessage) throws(ConnectError) -> ProtobufReader {
+        let (builder, shape) =
+            if let wrapper = Self.wrapper(message, parameters: [:]) { wrapper } else {
+                try structure(of: message, depth: 0)
+            }
+        return ProtobufReader(schema: builder.build(), shape: shape)
+    }
+
+    private mutating func structure(of message: ProtobufMessage, depth: Int) throws(ConnectError)
+        -> Structure
+    {
+        var builder = SchemaBuilder(
+            .struct, name: options.isEnhanced ? message.fullName : message.name)
+        var members: [ProtobufReader.Member] = []
+        for (index, oneof) in message.oneofs.enumerated() {
+            let name = oneof.name + (options.indexesUnions ? "_\(index)" : "")
+            guard message.field(named: name)?.name != name else {
+                throw ConnectError(
+                    .data, "The oneof \(oneof.name) and a field both map to the name \(name).")
+            }
+            var union = SchemaBuilder(
+                .struct, name: ProtobufOptions.unionPrefix + oneof.name, isOptional: true)
+            let shape = ProtobufReader.Shape.members(
+                try add(oneof.fields, to: &union, depth: depth + 1))
+            let reader = ProtobufReader(schema: union.build(), shape: shape)
+            builder.addField(name, reader.schema)
+            members.append(.oneof(reader))
+        }
+        members += try add(message.fields.filter { $0.oneof == nil }, to: &builder, depth: depth)
+        return (builder, .members(members))
+    }
+
+    private mutating func add(
+        _ fields: [ProtobufField], to builder: inout SchemaBuilder, depth: Int
+    ) throws(ConnectError) -> [ProtobufReader.Member] {
+        var members: [ProtobufReader.Member] = []
+        for field in fields {
+            let reader = try reader(for: field, depth: depth + 1)
+            builder.addField(field.name, reader.schema)
+            members.append(.field(field, reader))
+        }
+        return members
+    }
+
+    private mutating func reader(for field: ProtobufField, depth: Int) throws(ConnectError)
+        -> ProtobufReader
+    {
+        try expansion.visit(
+            depth: depth, cost: 1 + field.options.reduce(0) { $0 + $1.value.weight } / 16)
+        var (builder, shape) = try structure(of: field, depth: depth)
+        let marksNullables = options.usesOptionalLabel || options.usesWrappers
+        builder.isOptional = !marksNullables || field.hasPresence || field.kind == .message
+        if field.label == .repeated {
+            let element = ProtobufReader(schema: builder.build(), shape: shape)
+            let pair = element.schema.fields
+            if pair.map(\.name) == ["key", "value"], element.schema.name?.hasSuffix("Entry") == true
+            {
+                // The key of a map is never null, and a required string key maps to the maps of other formats.
+                let keys = pair[0].schema.modified {
+                    $0.isOptional = types.message(of: field)?.fields[0].hasPresence == true
+                }
+                (builder, shape) = (
+                    SchemaBuilder(keys: keys, values: pair[1].schema), .entries(element)
+                )
+            } else {
+                (builder, shape) = (SchemaBuilder(arrayOf: element.schema), .elements(element))
+            }
+            builder.isOptional = true
+        }
+        builder.setParameter(ProtobufOptions.tag, String(field.number))
+        return ProtobufReader(schema: builder.build(), shape: shape)
+    }
+
+    /// Returns the structure of one element of a field.
+    private mutating func structure(of field: ProtobufField, depth: Int) throws(ConnectError)
+        -> Structure
+    {
+        let parameters = Self.parameters(of: field)
+        if let type = types.enumeration(of: field) {
+            try expansion.visit(depth: depth, cost: type.constants.count)
+            let name = options.isEnhanced ? type.fullName : type.name
+            var builder = SchemaBuilder(options.readsEnumsAsIntegers ? .int32 : .string, name: name)
+            builder.parameters =
+                [Schema.Parameter(ProtobufOptions.enumeration, name)]
+                + type.constants.map {
+                    Schema.Parameter("\(ProtobufOptions.enumeration).\($0.name)", String($0.number))
+                }
+            return (builder, options.readsEnumsAsIntegers ? .scalar : .enumeration(type))
+        }
+        guard let message = types.message(of: field) else {
+            return (Self.scalar(field.kind, parameters), .scalar)
+        }
+        switch message.fullName {
+        case ProtobufOptions.decimal:
+            var builder = SchemaBuilder(
+                logical: .decimal(scale: parameters["scale"].flatMap { Int32($0) } ?? 0))
+            if let precision = parameters["precision"] {
+                builder.setParameter(ProtobufOptions.precision, precision)
+            }
+            return (builder, .logical)
+        case ProtobufOptions.date: return (SchemaBuilder(logical: .date), .logical)
+        case ProtobufOptions.time: return (SchemaBuilder(logical: .time), .logical)
+        case ProtobufOptions.timestamp: return (SchemaBuilder(logical: .timestamp), .logical)
+        default:
+            if options.usesWrappers, let wrapper = Self.wrapper(message, parameters: parameters) {
+                return wrapper
+            }
+            return try structure(of: message, depth: depth)
+        }
+    }
+
+    private static func wrapper(_ message: ProtobufMessage, parameters: [String: String])
+        -> Structure?
+    {
+        guard ProtobufOptions.isWrapper(message.fullName), let kind = message.field(number: 1)?.kind
+        else { return nil }
+        return (scalar(kind, parameters), .wrapper(kind))
+    }
+
+    private static func scalar(_ kind: ProtobufField.Kind, _ parameters: [String: String])
+        -> SchemaBuilder
+    {
+        switch kind {
+        case .int32, .sint32, .sfixed32, .enumeration:
+            SchemaBuilder(
+                ["int8": .int8, "int16": .int16][parameters["connect.type"] ?? ""] ?? .int32)
+        case .int64, .sint64, .sfixed64, .uint32, .fixed32, .uint64, .fixed64: SchemaBuilder(.int64)
+        case .float: SchemaBuilder(.float32)
+        case .double: SchemaBuilder(.float64)
+        case .bool: SchemaBuilder(.boolean)
+        case .string: SchemaBuilder(.string)
+        case .bytes, .message, .group: SchemaBuilder(.bytes)
+        }
+    }
+
+    /// Returns the `params` of the option `confluent.field_meta`.
+    private static func parameters(of field: ProtobufField) -> [String: String] {
+        let entries = field.options.flatMap { option -> [ProtobufOption.Value] in
+            option.name == "(confluent.field_meta).params"
+                ? [option.value]
+                : option.name == "(confluent.field_meta)" ? option.value.values(of: "params") : []
+        }
+        return Dictionary(
+            entries.map {
+                ($0.values(of: "key").first?.text ?? "", $0.values(of: "value").first?.text ?? "")
+            }
+        ) { _, last in last }
+    }
+}
+
+extension ProtobufOption.Value {
+    /// An estimate of the work to read the option.
+    fileprivate var weight: Int {
+        switch self {
+        case .list(let elements): elements.reduce(1) { $0 + $1.weight }
+        case .message(let fields): fields.reduce(1) { $0 + $1.value.weight }
+        case .string(let bytes): 1 + bytes.count / 64
+        case .token: 1
+        }
+    }
+}

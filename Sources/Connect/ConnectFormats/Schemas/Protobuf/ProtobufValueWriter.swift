@@ -1,0 +1,120 @@
+internal import ConnectAPI
+internal import SchemaFormats
+internal import TextFormats
+
+/// The conversion of Connect values to Protobuf messages. Fields are matched by name, so the message need not be the
+/// one that `ProtobufSchemaWriter` derives.
+struct ProtobufValueWriter {
+    let types: ProtobufTypes
+    let options: ProtobufOptions
+
+    func fields(_ value: Value, as message: ProtobufMessage) throws(ConnectError)
+        -> ProtobufValue.Fields
+    {
+        switch (message.fullName, value) {
+        case (_, .struct(let contents)): return try fields(of: contents, as: message)
+        case (ProtobufOptions.decimal, .decimal(let number)):
+            return [
+                1: .bytes(number.unscaledBytes), 2: .uint(UInt64(number.precision)),
+                3: .int(Int64(number.scale)),
+            ]
+        case (ProtobufOptions.date, .date(let days)):
+            let date = CivilDate(daysSince1970: Int64(days))
+            return [1: .int(date.year), 2: .int(date.month), 3: .int(date.day)]
+        case (ProtobufOptions.time, .time(let time)):
+            let millis = Int64(time)
+            return [
+                1: .int(millis / 3_600_000), 2: .int(millis / 60_000 % 60),
+                3: .int(millis / 1_000 % 60),
+                4: .int(millis % 1_000 * 1_000_000),
+            ]
+        case (ProtobufOptions.timestamp, .timestamp(let millis)):
+            let (seconds, rest) = millis.quotientAndRemainder(dividingBy: 1_000)
+            return [
+                1: .int(rest < 0 ? seconds - 1 : seconds),
+                2: .int((rest < 0 ? rest + 1_000 : rest) * 1_000_000),
+            ]
+        default:
+            // A registered schema can declare a message with a wrapper's name that contains itself.
+            guard ProtobufOptions.isWrapper(message.fullName), let field = message.field(number: 1),
+                types.message(of: field) == nil
+            else {
+                throw ConnectError(value, isNot: "the message \(message.fullName)")
+            }
+            return [1: try element(value, of: field)]
+        }
+    }
+
+    private func fields(of contents: Struct, as message: ProtobufMessage) throws(ConnectError)
+        -> ProtobufValue.Fields
+    {
+        var fields: ProtobufValue.Fields = [:]
+        for source in contents.schema.fields {
+            var (name, value) = (
+                source.name, contents.value(of: source, keepsNull: options.keepsNull)
+            )
+            if source.schema.isOneof, case .struct(let union) = value {
+                guard let member = union.selectedField else { continue }
+                (name, value) = (member.name, union.values[member.index])
+            }
+            guard !value.isNull else { continue }
+            do throws(ConnectError) {
+                guard let field = message.field(named: options.name(name)) else {
+                    throw ConnectError(.data, "The message \(message.fullName) has no such field.")
+                }
+                fields[field.number] = try self.value(value, of: field)
+            } catch {
+                throw error.inside(name)
+            }
+        }
+        return fields
+    }
+
+    private func value(_ value: Value, of field: ProtobufField) throws(ConnectError)
+        -> ProtobufValue
+    {
+        guard field.label == .repeated else { return try element(value, of: field) }
+        if case .array(let elements) = value {
+            return .list(
+                try elements.map { item throws(ConnectError) in try element(item, of: field) })
+        }
+        guard case .map(let entries) = value, let message = types.message(of: field),
+            let keys = message.field(named: "key"), let values = message.field(named: "value")
+        else { throw ConnectError(value, isNot: "a repeated field") }
+        return .list(
+            try entries.map { entry throws(ConnectError) in
+                var fields: ProtobufValue.Fields = [:]
+                if !entry.key.isNull { fields[keys.number] = try self.value(entry.key, of: keys) }
+                if !entry.value.isNull {
+                    fields[values.number] = try self.value(entry.value, of: values)
+                }
+                return .message(fields)
+            })
+    }
+
+    private func element(_ value: Value, of field: ProtobufField) throws(ConnectError)
+        -> ProtobufValue
+    {
+        if let message = types.message(of: field) {
+            return .message(try fields(value, as: message))
+        }
+        let converted: ProtobufValue? =
+            switch (ProtobufValue.zero(of: field.kind), value) {
+            case (.bool, .boolean(let flag)): .bool(flag)
+            case (.string, .string(let text)): .string(text)
+            case (.bytes, .bytes(let bytes)): .bytes(bytes)
+            case (.int, .string(let name)):
+                types.enumeration(of: field)?.number(of: name).map { .int(Int64($0)) }
+            case (.int, _): value.underlyingInteger.map { .int($0) }
+            case (.uint, _): value.underlyingInteger.map { .uint(UInt64(bitPattern: $0)) }
+            case (.float, _): value.floatingPoint.map { .float(Float($0)) }
+            case (.double, _): value.floatingPoint.map { .double($0) }
+            default: nil
+            }
+        guard let converted else {
+            throw ConnectError(
+                value, isNot: "the Protobuf type \(field.typeName ?? "\(field.kind)")")
+        }
+        return converted
+    }
+}

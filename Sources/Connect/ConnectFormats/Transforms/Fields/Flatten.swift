@@ -1,0 +1,97 @@
+internal import ConnectAPI
+
+/// The transform that replaces nested structs or maps by their fields, with names such as `address.city`.
+struct Flatten: PartTransformation {
+    private static let delimiter = ConfigKey.string(
+        "delimiter", default: ".", "The text between the parts of a name.")
+    static let descriptor = PluginDescriptor(
+        transform: "Flatten", "Flattens nested structs or maps.", [delimiter])
+
+    /// The length limit of a prefix in bytes. Each nested field repeats it, which could otherwise exhaust the memory.
+    private static let prefixLengthMax = 1_024
+
+    private let delimiter: String
+    private var schemas = SchemaCache<Schema>()
+
+    init(_ config: Config) { delimiter = config[Self.delimiter] }
+
+    mutating func apply(to data: SchemaAndValue, in record: inout ConnectRecord)
+        throws(ConnectError) -> SchemaAndValue
+    {
+        if data.value.isNull { return data }
+        guard data.schema != nil else {
+            var entries: [MapEntry] = []
+            try append(try data.value.requireMap(for: "Flatten"), prefix: "", to: &entries)
+            return SchemaAndValue(nil, .map(entries.mergingDuplicateKeys()))
+        }
+        let contents = try data.value.requireStruct(for: "Flatten")
+        let schema = try schemas.entry(for: data.schema ?? contents.schema) {
+            [delimiter] schema throws(ConnectError) in
+            try SchemaBuilder(.struct, metadataOf: schema).build(
+                adding: Self.leaves(of: schema, prefix: "", delimiter))
+        }
+        var values: [Value] = []
+        values.reserveCapacity(schema.fields.count)
+        Self.append(contents, contents.schema, to: &values)
+        guard values.count == schema.fields.count else {
+            throw ConnectError(.data, "Flatten received a struct that does not match its schema.")
+        }
+        return SchemaAndValue(Struct(schema, values: values))
+    }
+
+    private func append(_ entries: [MapEntry], prefix: String, to result: inout [MapEntry])
+        throws(ConnectError)
+    {
+        try Self.check(prefix)
+        for entry in entries {
+            let name = prefix.isEmpty ? entry.key.javaText : prefix + delimiter + entry.key.javaText
+            if case .map(let nested) = entry.value {
+                try append(nested, prefix: name, to: &result)
+            } else {
+                result.append(MapEntry(name, entry.value))
+            }
+        }
+    }
+
+    private static func append(_ contents: Struct?, _ schema: Schema, to values: inout [Value]) {
+        for field in schema.fields {
+            let value = contents?.valueOrDefault(field) ?? .null
+            if field.schema.kind == .struct {
+                append(value.struct, value.struct?.schema ?? field.schema, to: &values)
+            } else {
+                values.append(value)
+            }
+        }
+    }
+
+    private static func check(_ prefix: String) throws(ConnectError) {
+        guard prefix.utf8.count > prefixLengthMax else { return }
+        throw ConnectError(.data, "The path of a nested field exceeds \(prefixLengthMax) bytes.")
+    }
+
+    /// Returns the fields that are not structs. A field inherits the optionality and the default of its parent.
+    private static func leaves(
+        of parent: Schema, prefix: String, _ delimiter: String
+    ) throws(ConnectError) -> [(name: String, schema: Schema)] {
+        try check(prefix)
+        var result: [(name: String, schema: Schema)] = []
+        for field in parent.fields {
+            let name = prefix + field.name
+            guard field.schema.kind != .map else {
+                throw ConnectError(
+                    .data, "Flatten does not support the map in the field '\(name)'.",
+                    remedy: "Remove the field with ReplaceField first.")
+            }
+            let schema = field.schema.modified {
+                $0.isOptional = $0.isOptional || parent.isOptional
+                if $0.defaultValue.isNull {
+                    $0.defaultValue = parent.defaultValue.struct?[field.name] ?? .null
+                }
+            }
+            result +=
+                schema.kind == .struct
+                ? try leaves(of: schema, prefix: name + delimiter, delimiter) : [(name, schema)]
+        }
+        return result
+    }
+}

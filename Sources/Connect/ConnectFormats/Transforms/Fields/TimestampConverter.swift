@@ -1,0 +1,151 @@
+internal import ConnectAPI
+
+/// The transform that converts between Unix times, formatted text and the logical types for dates and times, in UTC.
+struct TimestampConverter: PartTransformation {
+    private enum Target: String, CaseIterable {
+        case string, unix
+        case date = "Date"
+        case time = "Time"
+        case timestamp = "Timestamp"
+
+        func schema(replacing original: Schema) -> Schema {
+            let required: Schema =
+                switch self {
+                case .string: .string
+                case .unix: .int64
+                case .date: .date
+                case .time: .time
+                case .timestamp: .timestamp
+                }
+            return original.isOptional ? required.optional() : required
+        }
+    }
+
+    private enum Precision: String, CaseIterable {
+        case seconds, milliseconds, microseconds, nanoseconds
+
+        var unitsPerSecond: Int128 {
+            switch self {
+            case .seconds: 1
+            case .milliseconds: 1_000
+            case .microseconds: 1_000_000
+            case .nanoseconds: 1_000_000_000
+            }
+        }
+
+        /// Converts as Java's `TimeUnit` does, which rounds towards zero and saturates.
+        func convert(_ time: Int64, to other: Precision) -> Int64 {
+            Int64(clamping: Int128(time) * other.unitsPerSecond / unitsPerSecond)
+        }
+    }
+
+    private static let field = ConfigKey.string(
+        "field", default: "", "The field to convert, or empty for the whole value.")
+    private static let target = ConfigKey<Target>.choice("target.type", "The type of the result.")
+        .importance(.high)
+    private static let format = ConfigKey.string(
+        "format", default: "", "The SimpleDateFormat pattern of text that is read or written."
+    ).map { pattern throws(InvalidValue) in pattern.isEmpty ? nil : try DateFormat(pattern) }
+    private static let precision = ConfigKey<Precision>.choice(
+        "unix.precision", default: .milliseconds,
+        "The unit of Unix times that are read or written (KIP-808).")
+    static let descriptor = PluginDescriptor(
+        transform: "TimestampConverter", "Converts between representations of time.",
+        [field, target, format, precision, ConfigKey.replacesNull])
+
+    private let field: String
+    private let target: Target
+    private let format: DateFormat?
+    private let precision: Precision
+    private let replacesNull: Bool
+    private var schemas = SchemaCache<Schema>()
+
+    init(_ config: Config) throws(ConnectError) {
+        (field, target, format) = (config[Self.field], config[Self.target], config[Self.format])
+        (precision, replacesNull) = (config[Self.precision], config[.replacesNull])
+        guard target != .string || format != nil else {
+            throw ConnectError(
+                .config, "TimestampConverter needs the setting format for the target type string.")
+        }
+    }
+
+    mutating func apply(to data: SchemaAndValue, in record: inout ConnectRecord)
+        throws(ConnectError) -> SchemaAndValue
+    {
+        guard let original = data.value.struct?.schema ?? data.schema else {
+            if field.isEmpty || data.value.isNull {
+                return SchemaAndValue(nil, try converted(data.value))
+            }
+            var entries = try data.value.requireMap(for: "TimestampConverter")
+            entries[field] = try converted(entries[field] ?? .null)
+            return SchemaAndValue(nil, .map(entries))
+        }
+        if field.isEmpty { try Self.check(original) }
+        let schema = try schemas.entry(for: original) { [field, target] original in
+            if field.isEmpty { return target.schema(replacing: original) }
+            var builder = SchemaBuilder(.struct, metadataOf: original)
+            builder.isOptional = original.isOptional
+            for each in original.fields {
+                builder.addField(
+                    each.name,
+                    each.name == field ? target.schema(replacing: each.schema) : each.schema)
+            }
+            return builder.build()
+        }
+        if field.isEmpty || data.value.isNull {
+            return SchemaAndValue(schema, try converted(data.value))
+        }
+        var values = try data.value.requireStruct(for: "TimestampConverter").values(
+            replacingNull: replacesNull)
+        if let source = original.field(field) {
+            try Self.check(source.schema)
+            values[source.index] = try converted(values[source.index])
+        }
+        return SchemaAndValue(Struct(schema, values: values))
+    }
+
+    /// Rejects a schema that cannot hold a time, even if the value is null.
+    private static func check(_ schema: Schema) throws(ConnectError) {
+        if schema.kind == .string || schema.kind == .int64 || schema.logicalType?.kind == .int32 {
+            return
+        }
+        throw ConnectError(
+            .data,
+            "TimestampConverter needs an int64, a string, a date or a time, but the schema is \(schema).",
+            remedy: "Check the setting field, or convert the value with Cast first.")
+    }
+
+    private func converted(_ value: Value) throws(ConnectError) -> Value {
+        if value.isNull { return value }
+        let millis = try instant(of: value)
+        switch target {
+        case .string: return format.map { .string($0.format(millis)) } ?? .null
+        case .unix: return .int64(Precision.milliseconds.convert(millis, to: precision))
+        case .time: return .time(Int32(millis.floorModulo(.millisPerDay)))
+        case .timestamp: return .timestamp(millis)
+        case .date:
+            guard let days = Int32(exactly: millis.floorDivided(by: .millisPerDay)) else {
+                throw ConnectError(
+                    .data, "The time is outside the range of dates.",
+                    remedy: "Check unix.precision.")
+            }
+            return .date(days)
+        }
+    }
+
+    private func instant(of value: Value) throws(ConnectError) -> Int64 {
+        if let millis = value.epochMillis { return millis }
+        if case .int64(let time) = value { return precision.convert(time, to: .milliseconds) }
+        guard let text = value.string else {
+            throw value.unsupported(
+                by: "TimestampConverter", expected: "an int64, a string, a date or a time")
+        }
+        guard let millis = format?.parse(text) else {
+            throw ConnectError(
+                .data,
+                "TimestampConverter cannot parse the text with the pattern '\(format?.pattern ?? "")'.",
+                remedy: "Change the setting format.")
+        }
+        return millis
+    }
+}

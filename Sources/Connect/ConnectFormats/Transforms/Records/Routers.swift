@@ -1,0 +1,107 @@
+internal import ConnectAPI
+internal import Patterns
+
+/// A pattern for topic names that remembers its results, because a task has few topics and many records.
+struct TopicMatcher {
+    private static let resultsMax = 10_000
+
+    private let pattern: CapturingPattern
+    private let replacement: Replacement
+    private var results: [String: String?] = [:]
+
+    static func key(_ name: String, _ documentation: String) -> ConfigKey<CapturingPattern> {
+        ConfigKey.string(name, documentation).importance(.high).map { text throws(InvalidValue) in
+            do throws(PatternError) { return try CapturingPattern(text) } catch {
+                throw InvalidValue("The regular expression is invalid: \(error)")
+            }
+        }
+    }
+
+    init(_ pattern: CapturingPattern, replacement: String = "") {
+        self.pattern = pattern
+        self.replacement = Replacement(replacement, for: pattern)
+    }
+
+    /// Returns `topic` with its first match replaced, or nil unless the pattern matches the whole name.
+    mutating func rewrite(_ topic: String) throws(ConnectError) -> String? {
+        if let known = results[topic] { return known }
+        if results.count >= Self.resultsMax { results.removeAll() }
+        do {
+            let result =
+                try pattern.matches(topic)
+                ? try pattern.replacing(in: topic, with: replacement, all: false) : nil
+            results[topic] = .some(result)
+            return result
+        } catch {
+            throw ConnectError(
+                .data, "Matching the topic name took too many steps.",
+                remedy: "Simplify the regular expression.")
+        }
+    }
+}
+
+extension ConfigKey<String> {
+    /// Limits the length of a template, because each of its placeholders expands to a whole topic name.
+    fileprivate func limitedAsTopicTemplate() -> Self {
+        require("The value must have at most 1000 bytes.") { $0.utf8.count <= 1_000 }
+    }
+}
+
+/// The transform that renames the topics that match a regular expression.
+final class RegexRouter: Transformation {
+    private static let regex = TopicMatcher.key(
+        "regex", "The regular expression, which must match the whole topic.")
+    private static let replacement = ConfigKey.string(
+        "replacement", "The new topic, where $1 is the first group."
+    ).limitedAsTopicTemplate()
+    static let plugin = Plugin(
+        PluginDescriptor(
+            transform: "RegexRouter", "Renames topics with a regular expression.",
+            [regex, replacement]),
+        .transformation { RegexRouter($0) })
+
+    private var matcher: TopicMatcher
+
+    private init(_ config: Config) {
+        matcher = TopicMatcher(config[Self.regex], replacement: config[Self.replacement])
+    }
+
+    func apply(_ record: ConnectRecord) throws(ConnectError) -> ConnectRecord? {
+        var result = record
+        result.topic = try matcher.rewrite(record.topic) ?? record.topic
+        return result
+    }
+}
+
+/// The transform that adds the record's timestamp, in UTC, to its topic.
+final class TimestampRouter: Transformation {
+    private static let template = ConfigKey.string(
+        "topic.format", default: "${topic}-${timestamp}",
+        "The new topic, with the placeholders ${topic} and ${timestamp}."
+    ).limitedAsTopicTemplate()
+    private static let format = ConfigKey.string(
+        "timestamp.format", default: "yyyyMMdd", "The SimpleDateFormat pattern of the timestamp."
+    ).map { pattern throws(InvalidValue) in try DateFormat(pattern) }
+    static let plugin = Plugin(
+        PluginDescriptor(
+            transform: "TimestampRouter", "Adds the record's timestamp to its topic.",
+            [template, format]),
+        .transformation { TimestampRouter($0) })
+
+    private let template: TextTemplate
+    private let format: DateFormat
+
+    private init(_ config: Config) {
+        template = TextTemplate(config[Self.template], placeholders: ["topic", "timestamp"])
+        format = config[Self.format]
+    }
+
+    func apply(_ record: ConnectRecord) throws(ConnectError) -> ConnectRecord? {
+        guard let timestamp = record.timestamp else {
+            throw ConnectError(.data, "TimestampRouter received a record without a timestamp.")
+        }
+        var result = record
+        result.topic = template.render([record.topic, format.format(timestamp)])
+        return result
+    }
+}

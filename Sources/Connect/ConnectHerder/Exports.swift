@@ -1,2 +1,0 @@
-// `InternalTopic` is part of the herder's configuration.
-@_exported public import CompactedTopics

@@ -1,0 +1,46 @@
+package import ClientRuntime
+package import ConnectAPI
+internal import Model
+
+/// An admin client for threads that may block. Each operation uses its own connections, because operations are rare.
+package struct BlockingAdmin: Sendable {
+    package let client: ClientConfiguration
+    package let runtime: ClientRuntime
+    private let interruption: Interruption?
+    private let timeout: Duration
+
+    /// - Parameter timeout: The time limit of one call of `perform`.
+    package init(
+        client: ClientConfiguration, runtime: ClientRuntime, interruption: Interruption? = nil,
+        timeout: Duration = .seconds(90)
+    ) {
+        (self.client, self.runtime) = (client, runtime)
+        (self.interruption, self.timeout) = (interruption, timeout)
+    }
+
+    /// - Parameter operation: The words that complete "The worker could not".
+    package func perform<Output: Sendable>(
+        _ operation: String, _ body: @escaping @Sendable (Admin) async throws -> Output
+    ) throws(ConnectError) -> Output {
+        let promise = Promise<Result<Output, ConnectError>>()
+        let task = Task { [client, runtime] in
+            let admin = Admin(client, runtime: runtime)
+            do { promise.resolve(.success(try await body(admin))) } catch {
+                promise.resolve(.failure(.failed(operation, error)))
+            }
+            await admin.close()
+        }
+        defer { task.cancel() }
+        return try promise.value(operation, within: timeout, interruption).get()
+    }
+
+    /// Creates a topic unless it exists. An existing topic needs no permission to create topics.
+    func ensureTopic(_ topic: NewTopic) throws(ConnectError) {
+        try perform("create topic \(topic.name)") { admin in
+            if case .success = try await admin.describeTopics([topic.name]).first?.1 { return }
+            do throws(ClientError) { try await admin.createTopics([topic]) } catch {
+                guard case .rejected(.topicAlreadyExists, _) = error else { throw error }
+            }
+        }
+    }
+}

@@ -1,0 +1,134 @@
+internal import Bytes
+internal import ClientRuntime
+internal import ConnectAPI
+internal import ConnectCore
+internal import Model
+internal import Platform
+internal import Ports
+private import Synchronization
+internal import Telemetry
+
+/// The source offsets in one file or topic. Its methods are thread-safe and block.
+final class OffsetStore: Sendable {
+    private enum Backing {
+        case file(path: String)
+        case topic(Identifier, LoopBound<TopicLog>)
+    }
+
+    private let backing: Backing
+    private let table = Mutex(OffsetTable())
+    /// The contents of the file. The lock also serializes writes to the file.
+    private let fileEntries = Mutex<[SharedBytes: SharedBytes]>([:])
+
+    /// Reads a standalone worker's offsets file, which may not exist yet.
+    init(file path: String) throws(ConnectError) {
+        backing = .file(path: path)
+        var bytes: [UInt8] = []
+        do { bytes = try LinuxFileSystem().bytes(of: path) } catch {
+            guard error.kind == .notFound else { throw .failed("read the offsets file", error) }
+        }
+        guard let entries = JavaOffsetsFile.decode(SharedBytes(bytes)) else {
+            throw ConnectError(
+                .fatal, "The offsets file \(path) is corrupt.",
+                remedy:
+                    "Restore it, or delete it to make all source connectors start from the beginning."
+            )
+        }
+        // Writing now detects a directory that is missing or read-only before any record is produced.
+        try writeFile(path, entries)
+    }
+
+    /// Creates a store that `open` must be called on.
+    init(topic: InternalTopic, client: ClientConfiguration, runtime: ClientRuntime, log: Log) {
+        backing = .topic(
+            topic.name,
+            LoopBound(TopicLog(topic, client: client, runtime: runtime, log: log), on: runtime.loop)
+        )
+    }
+
+    /// The name of the topic, or nil for a file.
+    var topic: Identifier? { if case .topic(let name, _) = backing { name } else { nil } }
+
+    /// Creates the topic if necessary, and starts to read it.
+    func open(within timeout: Duration, _ interruption: Interruption?, log: Log)
+        throws(ConnectError)
+    {
+        guard case .topic(let name, let topicLog) = backing else { return }
+        let opened = topicLog.promise(of: ClientError?.self) { topicLog, done in
+            let receive: (LogEntry, Int64) -> Void = { [weak self] entry, offset in
+                guard self?.table.withLock({ $0.apply(entry) }) == false else { return }
+                log.write(.warn, "offsetRecordIgnored", peer: name.text, ["offset": offset])
+            }
+            topicLog.start(receive: receive, then: done)
+        }
+        try opened.check("open the offsets topic \(name)", within: timeout, interruption)
+    }
+
+    /// The error that describes the deletion of the topic, if it was deleted.
+    var topicDeletion: ClientError? {
+        guard case .topic(_, let topicLog) = backing else { return nil }
+        return topicLog.promise(of: ClientError?.self) { $1($0.deletion) }.wait(for: .seconds(10))
+            ?? nil
+    }
+
+    func close() { if case .topic(_, let topicLog) = backing { topicLog.post { $0.close() } } }
+
+    /// Returns a connector's offsets, including all that were written before this call.
+    func offsets(of connector: String, _ interruption: Interruption?) throws(ConnectError)
+        -> [SourcePartition: SourceOffset]
+    {
+        if case .topic(let name, let topicLog) = backing {
+            try topicLog.promise(of: ClientError?.self) { $0.readToEnd(then: $1) }.check(
+                "read topic \(name)", interruption)
+        }
+        return table.withLock { $0.offsets(of: connector) }
+    }
+
+    /// Returns the records that store `offsets`, for a caller that writes them in its own transaction.
+    func entries(storing offsets: [SourcePartition: SourceOffset?], of connector: String)
+        throws(ConnectError) -> [LogEntry]
+    {
+        try table.withLock { table throws(ConnectError) in
+            try table.entries(storing: offsets, of: connector)
+        }
+    }
+
+    /// Stores offsets durably. A nil offset is a reset.
+    func write(
+        _ offsets: [SourcePartition: SourceOffset?], of connector: String, within timeout: Duration
+    ) throws(ConnectError) {
+        let entries = try entries(storing: offsets, of: connector)
+        switch backing {
+        case .file(let path): try writeFile(path, entries)
+        case .topic(let name, let topicLog):
+            try topicLog.promise(of: ClientError?.self) { $0.write(entries, then: $1) }
+                .check("write to topic \(name)", within: timeout, nil)
+        }
+    }
+
+    /// Replaces the file atomically, so that a crash leaves either the old or the new offsets.
+    private func writeFile(_ path: String, _ changes: [LogEntry]) throws(ConnectError) {
+        try fileEntries.withLock { stored throws(ConnectError) in
+            var updated = stored
+            for entry in changes { updated[entry.key] = entry.value }
+            let sorted = updated.sorted { $0.key.array.lexicographicallyPrecedes($1.key.array) }
+            let (files, directory) = (
+                LinuxFileSystem(), path.lastIndex(of: "/").map { String(path[...$0]) } ?? "."
+            )
+            do throws(FileError) {
+                let file = try files.open(path + ".tmp", .replace)
+                defer { file.close() }
+                try file.write(
+                    [JavaOffsetsFile.encode(sorted.map { LogEntry(key: $0.key, value: $0.value) })],
+                    at: 0)
+                try file.sync()
+                try files.rename(path + ".tmp", to: path)
+                try files.syncDirectory(directory)
+            } catch {
+                throw .failed("write the offsets file", error)
+            }
+            stored = updated
+            table.withLock { for entry in changes { $0.apply(entry) } }
+        }
+    }
+}

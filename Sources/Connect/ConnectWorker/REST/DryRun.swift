@@ -1,0 +1,170 @@
+internal import Bytes
+internal import ClientRuntime
+internal import ConnectAPI
+internal import ConnectCore
+internal import Model
+internal import Records
+internal import TextFormats
+
+/// The application of a connector's transforms to a sample record, without starting the connector.
+///
+/// A dry run has no side effects. It does not encode the result, because a converter may register a schema. It resolves
+/// config provider variables only in the settings of converters, and not in `schema.content`, because a transform or a
+/// schema's default could copy a secret into the response.
+final class DryRun {
+    /// The limit on the JSON of all records in a response.
+    private static let responseBytesMax = 16 << 20
+
+    private var responseBytes = 0
+    private let pipeline: RecordPipeline
+    private let secrets: [String]
+    /// The converters between the JSON of requests and responses and Connect's data model.
+    private let json: (plain: any Converter, enveloped: any Converter)
+    private let defaultTopic: String
+
+    init(_ raw: JobSettings, worker: Worker) throws(ConnectError) {
+        let plugin = try worker.plugin(for: raw)
+        let prefixes = ["key.converter", "value.converter", "header.converter"]
+        let converters = try ResolvedSettings(
+            raw.filter {
+                prefixes.contains(where: $0.key.hasPrefix) && !$0.key.hasSuffix(".schema.content")
+            },
+            worker: worker.config.properties)
+        secrets = converters.secrets(plugin.descriptor.config)
+        do {
+            let config = try ConnectorSetting.common.parse(raw.merging(converters.values) { $1 })
+            pipeline = try RecordPipeline(config, worker: worker.config, plugins: worker.plugins)
+        } catch {
+            throw ConnectError(.config, "\(error)".masking(secrets))
+        }
+        func converter(schemas: Bool) throws(ConnectError) -> any Converter {
+            let settings = [
+                "schemas.enable": "\(schemas)", "decimal.format": "NUMERIC",
+                "replace.null.with.default": "false",
+            ]
+            return try worker.plugins.makeConverter(
+                "JsonConverter", properties: settings, isKey: false)
+        }
+        json = (try converter(schemas: false), try converter(schemas: true))
+        let topics = (raw["topics"] ?? raw["topic"] ?? "").split(separator: ",")
+        defaultTopic = topics.first?.trimmedAsInJava ?? "sample"
+    }
+
+    /// Returns the record at the input and after each transform. The list ends where the record is dropped or rejected.
+    func steps(for sample: JSONValue) throws -> [JSONValue] {
+        var record: ConnectRecord
+        do { record = try self.record(from: sample) } catch let failure as RecordFailure {
+            return [step("input", failure.className, "failed", error: failure.error)]
+        }
+        var steps = [step("input", nil, "read", record: try document(record))]
+        for transform in pipeline.steps {
+            do throws(ConnectError) {
+                let applies = try transform.applies(to: record)
+                guard let next = applies ? try transform.apply(to: record) : record
+                else {
+                    return steps + [step(transform.alias, transform.className, "dropped")]
+                }
+                record = next
+                let outcome = applies ? "applied" : "skipped"
+                steps.append(
+                    step(
+                        transform.alias, transform.className, outcome, record: try document(record))
+                )
+            } catch {
+                return steps + [step(transform.alias, transform.className, "failed", error: error)]
+            }
+        }
+        return steps
+    }
+
+    private func step(
+        _ name: String, _ className: String?, _ outcome: String, record: JSONValue = .null,
+        error: ConnectError? = nil
+    ) -> JSONValue {
+        JSONValue([
+            "name": .string(name), "class": .nullable(className), "outcome": .string(outcome),
+            "record": record, "error": .nullable(error?.description.masking(secrets)),
+        ])
+    }
+
+    // MARK: Records in JSON
+
+    private func record(from sample: JSONValue) throws -> ConnectRecord {
+        guard sample["value"] != nil else {
+            throw RequestError(
+                400, "The sample record must be an object with a member named value.")
+        }
+        let topic = sample["topic"]?.string ?? defaultTopic
+        let partition = Int32(clamping: sample["partition"]?.number?.int64 ?? 0)
+        let offset = sample["offset"]?.number?.int64 ?? 0
+        let timestamp = sample["timestamp"]?.number?.int64
+        let headers = (sample["headers"]?.array ?? []).map {
+            (key: $0["key"]?.string ?? "", value: $0["value"])
+        }
+        guard sample["encoding"]?.string == "base64" else {
+            return ConnectRecord(
+                topic: topic, partition: partition, key: try data(sample["key"]),
+                value: try data(sample["value"]), timestamp: timestamp,
+                headers: try headers.map { Header($0.key, try data($0.value)) }, offset: offset)
+        }
+        return try pipeline.decode(
+            ConsumerRecord(
+                partition: TopicPartition(SinkPartition(topic: topic, partition: partition)),
+                offset: Offset(offset), timestamp: Timestamp(timestamp ?? -1),
+                timestampType: .createTime,
+                leaderEpoch: .none, key: try bytes(sample["key"]),
+                value: try bytes(sample["value"]),
+                headers: try headers.map {
+                    RecordHeader(key: SharedBytes(utf8: $0.key), value: try bytes($0.value))
+                }))
+    }
+
+    private func bytes(_ value: JSONValue?) throws(RequestError) -> SharedBytes? {
+        guard let value, value != .null else { return nil }
+        guard let bytes = value.string.flatMap(SharedBytes.init(base64:)) else {
+            throw RequestError(
+                400, "The sample record has a key, value or header that is not Base64.")
+        }
+        return bytes
+    }
+
+    /// Converts plain JSON, or an envelope of JsonConverter with the members `schema` and `payload`.
+    private func data(_ value: JSONValue?) throws(RequestError) -> SchemaAndValue {
+        guard let value else { return .null }
+        let isEnvelope = value.members?.map(\.name).sorted() == ["payload", "schema"]
+        do {
+            return try (isEnvelope ? json.enveloped : json.plain).decode(
+                value.bytes.array, topic: defaultTopic)
+        } catch {
+            throw RequestError(400, "The sample record is invalid. \(error)")
+        }
+    }
+
+    private func document(_ record: ConnectRecord) throws(ConnectError) -> JSONValue {
+        func envelope(_ data: SchemaAndValue) throws(ConnectError) -> JSONValue? {
+            let bytes = try json.enveloped.encode(data, topic: record.topic)
+            // A header without a value also takes space in the response.
+            responseBytes += max(bytes?.count ?? 0, 64)
+            guard responseBytes <= Self.responseBytesMax else {
+                throw ConnectError(
+                    .config, "The records of the dry run exceed \(Self.responseBytesMax) bytes.",
+                    remedy: "Use a smaller sample.")
+            }
+            return bytes.flatMap { JSONValue(bytes: SharedBytes($0)) }
+        }
+        let (key, value) = (try envelope(record.key), try envelope(record.value))
+        let headers = try record.headers.map { header throws(ConnectError) in
+            JSONValue([
+                "key": .string(header.key),
+                "value": try envelope(header.value)?["payload"] ?? .null,
+            ])
+        }
+        return JSONValue([
+            "topic": .string(record.topic),
+            "partition": record.partition.map { .integer($0) } ?? .null,
+            "timestamp": record.timestamp.map { .integer($0) } ?? .null, "headers": .array(headers),
+            "key": key?["payload"] ?? .null, "value": value?["payload"] ?? .null,
+            "keySchema": key?["schema"] ?? .null, "valueSchema": value?["schema"] ?? .null,
+        ])
+    }
+}

@@ -1,0 +1,155 @@
+internal import ConnectAPI
+internal import ConnectCore
+internal import HTTP
+internal import Ports
+internal import TextFormats
+
+/// The endpoints that create, change and delete connectors.
+extension RESTAPI {
+    func createConnector(_ call: Call) throws -> HTTPResponse {
+        try createConnector(try call.body())
+    }
+
+    /// Creates a connector from `{name, config, initial_state}`.
+    func createConnector(_ body: JSONValue) throws -> HTTPResponse {
+        let name = body["name"]?.string?.trimmedAsInJava ?? ""
+        let settings = try Self.named(name, (body["config"] ?? .null).requireSettings())
+        let states: [String: TargetState] = [
+            "RUNNING": .started, "PAUSED": .paused, "STOPPED": .stopped,
+        ]
+        let requested = body["initial_state"].flatMap { $0 == .null ? nil : $0 }
+        guard let state = states[requested.map { $0.string?.uppercased() ?? "" } ?? "RUNNING"]
+        else {
+            throw RequestError(400, "The initial_state must be RUNNING, PAUSED or STOPPED.")
+        }
+        let conflict = RequestError(409, "Connector \(name) already exists")
+        guard try leaderSnapshot().config.connectors[name] == nil else { throw conflict }
+        try validate(settings)
+        try change { config throws(RequestError) in
+            guard config.connectors[name] == nil else { throw conflict }
+            let needsState = config.targetState(of: name) != state
+            return (needsState ? [.targetState(name, state)] : []) + [.connector(name, settings)]
+        }
+        return try stored(name, isNew: true)
+    }
+
+    func putConfig(_ call: Call) throws -> HTTPResponse {
+        let (name, settings) = (call.name, try Self.named(call.name, call.body().requireSettings()))
+        let isNew = try leaderSnapshot().config.connectors[name] == nil
+        try validate(settings)
+        try change { config throws(RequestError) in
+            guard
+                config.connectors.keys.allSatisfy({ $0 != name || $0.utf8.elementsEqual(name.utf8) }
+                )
+            else {
+                throw RequestError(
+                    409, "Connector \(name) already exists under another Unicode form of this name."
+                )
+            }
+            return [.connector(name, settings)]
+        }
+        return try stored(name, isNew: isNew)
+    }
+
+    /// Changes some settings. A null removes a setting (KIP-477).
+    func patchConfig(_ call: Call) throws -> HTTPResponse {
+        let (name, patch) = (call.name, try call.body())
+        let changes = try patch.requireSettings()
+        let current = try leaderSnapshot().config.existing(name)
+        let kept = current.settings.filter { patch[$0.key] != .null }
+        let merged = try JSONValue(settings: kept.merging(changes) { $1 }).requireSettings()
+        let settings = try Self.named(name, merged)
+        try validate(settings)
+        try change { config throws(RequestError) in
+            guard try config.existing(name).version == current.version else {
+                throw RequestError(
+                    409, "Connector \(name) was changed by another request. Retry this one.")
+            }
+            return [.connector(name, settings)]
+        }
+        return try stored(name, isNew: false)
+    }
+
+    func deleteConnector(_ call: Call) throws -> HTTPResponse {
+        try change { [name = call.name] config throws(RequestError) in
+            _ = try config.existing(name)
+            return [.connector(name, nil), .targetState(name, nil)]
+        }
+        return HTTPResponse(status: 204)
+    }
+
+    func setTargetState(_ state: TargetState, _ call: Call) throws -> HTTPResponse {
+        try change { [name = call.name] config throws(RequestError) in
+            _ = try config.existing(name)
+            return [.targetState(name, state)]
+                + (state == .stopped ? ConfigRecord.tasks(of: name, []) : [])
+        }
+        return HTTPResponse(status: state == .stopped ? 204 : 202)
+    }
+
+    /// Restarts a connector and, on request, its tasks (KIP-745).
+    func restartConnector(_ call: Call) throws -> HTTPResponse {
+        let (name, includesTasks, onlyFailed) = (
+            call.name, call.flag("includeTasks"), call.flag("onlyFailed")
+        )
+        let before = try leaderSnapshot()
+        try change { config throws(RequestError) in
+            _ = try config.existing(name)
+            return [.restart(name, includesTasks: includesTasks, onlyFailed: onlyFailed)]
+        }
+        guard includesTasks || onlyFailed else { return HTTPResponse(status: 204) }
+        let restarting = before.config.jobs(of: name).filter {
+            (includesTasks || !$0.isTask)
+                && (!onlyFailed || before.statuses.jobs[$0]?.state == .failed)
+        }
+        return .json(try status(name, in: before, restarting: Set(restarting)), status: 202)
+    }
+
+    /// Restarts a task. If another worker has it, the request is forwarded there.
+    func restartTask(_ call: Call) throws -> HTTPResponse {
+        let (job, current) = try task(call)
+        let owner = current.statuses.jobs[job].map { status in
+            "\(worker.cluster?.membership.url.prefix { $0 != ":" } ?? "http")://\(status.workerID)/"
+        }
+        try perform { herder, done in
+            let message = "Task \(job) is not assigned to a worker at the moment. Retry later."
+            done(herder.restartLocally(job) ? nil : RequestError(409, message, forwardURL: owner))
+        }
+        return HTTPResponse(status: 204)
+    }
+
+    private static func named(_ name: String, _ settings: JobSettings) throws(RequestError)
+        -> JobSettings
+    {
+        guard settings["name"] ?? name == name else {
+            throw RequestError(
+                400, "The name in the configuration does not match the connector name \(name).")
+        }
+        return settings.merging(["name": name]) { $1 }
+    }
+
+    private func validate(_ settings: JobSettings) throws {
+        let problems = try ConnectorValidation(
+            settings, worker: worker, interruption: makeDeadline()
+        ).problems
+        guard !problems.isEmpty else { return }
+        let lines = problems.map {
+            $0.message.contains($0.name) ? $0.message : "\($0.name): \($0.message)"
+        }
+        throw RequestError(
+            400,
+            "Connector configuration is invalid and contains the following \(problems.count) error(s):\n"
+                + lines.joined(separator: "\n")
+                + "\nYou can also find the above list of errors at the endpoint "
+                + "`/connector-plugins/{connectorType}/config/validate`")
+    }
+
+    private func stored(_ name: String, isNew: Bool) throws -> HTTPResponse {
+        var response = HTTPResponse.json(try info(name, in: snapshot()), status: isNew ? 201 : 200)
+        if isNew {
+            response.headers.append(
+                HTTPHeaderField("Location", "/connectors/" + PercentEncoding.encode(name)))
+        }
+        return response
+    }
+}

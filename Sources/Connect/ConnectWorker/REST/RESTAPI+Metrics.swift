@@ -1,0 +1,173 @@
+internal import ConnectAPI
+internal import ConnectCore
+internal import HTTP
+internal import Model
+internal import Platform
+internal import Telemetry
+
+/// The metrics of a worker and its tasks, under the Prometheus form of Kafka's JMX names (KIP-196).
+extension RESTAPI {
+    func metrics() throws -> HTTPResponse {
+        let (current, now) = (try snapshot(), SystemClock.monotonic())
+        let (jobs, recorded) = (current.assignedJobs.sorted(), worker.metrics.snapshot)
+        let tasks = jobs.filter(\.isTask).map { ($0, recorded[$0] ?? WorkerMetrics.TaskMetrics()) }
+        var page = MetricsPage()
+        page.addWorker(jobs, startups: worker.metrics.startupCounts)
+        page.addRebalances(current, now: now)
+        page.addStates(jobs, current)
+        page.begin("connector_metrics_info", "gauge", "1 for each connector on this worker.")
+        for job in jobs where !job.isTask {
+            guard let connector = current.config.connectors[job.connector] else { continue }
+            let labels = [
+                ("connector_class", connector.settings["connector.class"] ?? ""),
+                ("connector_type", type(of: connector)),
+                ("connector_version", current.statuses.jobs[job]?.version ?? ""),
+            ]
+            page.add(1, labels: job.metricLabels + labels)
+        }
+        page.addCounters(tasks, now: now)
+        page.addStatistics(tasks, now: now)
+        for (family, samples) in worker.pluginMetrics.families {
+            page.begin(family.name, family.isCounter ? "counter" : "gauge", family.help)
+            for sample in samples { page.add(sample.value, labels: sample.labels) }
+        }
+        return HTTPResponse(
+            status: 200, text: page.text, contentType: PrometheusEncoder.contentType)
+    }
+}
+
+extension MetricsPage {
+    fileprivate typealias Tasks = [(Job, WorkerMetrics.TaskMetrics)]
+
+    fileprivate mutating func addWorker(_ jobs: [Job], startups: [WorkerMetrics.Startup: Int]) {
+        for (kind, isTask) in [("connector", false), ("task", true)] {
+            let prefix = "connect_worker_metrics_\(kind)_"
+            gauge(
+                prefix + "count", "The \(kind)s on this worker.", jobs.count { $0.isTask == isTask }
+            )
+            let successes = startups[.init(isTask: isTask, succeeded: true)] ?? 0
+            let failures = startups[.init(isTask: isTask, succeeded: false)] ?? 0
+            for (name, outcome, count) in [
+                ("attempts", "ended", successes + failures), ("success", "succeeded", successes),
+                ("failure", "failed", failures),
+            ] {
+                begin(
+                    prefix + "startup_\(name)_total", "counter",
+                    "Starts of a \(kind) that \(outcome).")
+                add(count)
+            }
+        }
+    }
+
+    fileprivate mutating func addRebalances(_ current: RESTAPI.Snapshot, now: Instant) {
+        guard let membership = current.membership else { return }
+        let prefix = "connect_worker_rebalance_metrics_"
+        gauge(prefix + "epoch", "The generation of the worker group.", membership.generation)
+        gauge(
+            prefix + "rebalancing", "1 while the worker is rebalancing.",
+            membership.isStable ? 0 : 1)
+        begin(
+            prefix + "completed_rebalances_total", "counter",
+            "Rebalances that this worker completed.")
+        add(membership.rebalanceCount)
+        begin(prefix + "leader_name", "gauge", "1 for the URL of the group's leader.")
+        if let url = membership.assignment?.leaderURL { add(1, labels: [("leader_name", url)]) }
+        guard let times = current.rebalanceTimes else { return }
+        gauge(
+            prefix + "time_since_last_rebalance_ms", "Milliseconds since the last rebalance ended.",
+            (now - times.lastEnd).inMilliseconds)
+        guard let recent = times.milliseconds.summary(now: now) else { return }
+        gauge(
+            prefix + "rebalance_avg_time_ms", "The average duration of recent rebalances.",
+            recent.mean)
+        gauge(
+            prefix + "rebalance_max_time_ms", "The maximum duration of recent rebalances.",
+            recent.maximum)
+    }
+
+    fileprivate mutating func addStates(_ jobs: [Job], _ current: RESTAPI.Snapshot) {
+        func state(_ job: Job) -> JobStatus.State {
+            current.statuses.jobs[job]?.state ?? .unassigned
+        }
+        for (name, isTask) in [
+            ("connector_metrics_status", false), ("connector_task_metrics_status", true),
+        ] {
+            begin(name, "gauge", "1 for the current state.")
+            for job in jobs where job.isTask == isTask {
+                add(1, labels: job.metricLabels + [("status", state(job).rawValue.lowercased())])
+            }
+        }
+        // As in Kafka, each worker counts its own tasks, so that a sum over the workers counts each task once.
+        let states = Dictionary(grouping: jobs.filter(\.isTask), by: \.connector).mapValues {
+            $0.map(state)
+        }
+        for wanted: JobStatus.State? in [nil, .running, .paused, .failed, .unassigned, .restarting]
+        {
+            let word = wanted?.rawValue.lowercased() ?? "total"
+            begin(
+                "connect_worker_metrics_connector_\(word)_task_count", "gauge",
+                "The connector's \(word) tasks on this worker.")
+            for (name, all) in states.sorted(by: { $0.key < $1.key }) {
+                add(all.count { $0 == wanted ?? $0 }, labels: [("connector", name)])
+            }
+        }
+    }
+
+    fileprivate mutating func addCounters(_ tasks: Tasks, now: Instant) {
+        for counter in TaskCounter.allCases {
+            add(counter.rawValue, "counter", counter.help, tasks) {
+                $0.counters[counter]?.total ?? 0
+            }
+        }
+        for counter in [TaskCounter.polled, .written, .read, .sent] {
+            let name = counter.rawValue.replacing("_total", with: "_rate")
+            add(name, "gauge", "\(counter.help.dropLast()), per second.", tasks) {
+                $0.counters[counter]?.recent.rate(now: now) ?? 0
+            }
+        }
+        for (word, counter) in [("success", TaskCounter.commits), ("failure", .commitFailures)] {
+            let name = "connector_task_metrics_offset_commit_\(word)_percentage"
+            add(name, "gauge", "The \(word) ratio of recent offset commits, from 0 to 1.", tasks) {
+                task in
+                func recent(_ counter: TaskCounter) -> Double {
+                    task.counters[counter]?.recent.summary(now: now)?.sum ?? 0
+                }
+                return recent(counter) / max(recent(.commits) + recent(.commitFailures), 1)
+            }
+        }
+    }
+
+    fileprivate mutating func addStatistics(_ tasks: Tasks, now: Instant) {
+        for statistic in TaskStatistic.allCases {
+            let (prefix, suffix) = statistic.name
+            add(prefix + "avg" + suffix, "gauge", "The recent average \(statistic.subject).", tasks)
+            {
+                $0.statistics[statistic]?.summary(now: now)?.mean
+            }
+            add(prefix + "max" + suffix, "gauge", "The recent maximum \(statistic.subject).", tasks)
+            {
+                $0.statistics[statistic]?.summary(now: now)?.maximum
+            }
+        }
+        for gauge in TaskGauge.allCases {
+            add(gauge.rawValue, "gauge", gauge.help, tasks) { $0.gauges[gauge] }
+        }
+        for (word, state) in [("running", JobStatus.State.running), ("pause", .paused)] {
+            let help = "The fraction of the time that the task was \(state.rawValue.lowercased())."
+            add("connector_task_metrics_\(word)_ratio", "gauge", help, tasks) {
+                $0.ratio(of: state, now: now)
+            }
+        }
+    }
+
+    /// Adds a metric with one sample for each task that has a value.
+    private mutating func add<Sample: Numeric>(
+        _ name: String, _ type: String, _ help: String, _ tasks: Tasks,
+        value: (WorkerMetrics.TaskMetrics) -> Sample?
+    ) {
+        begin(name, type, help)
+        for (job, task) in tasks {
+            if let sample = value(task) { add(sample, labels: job.metricLabels) }
+        }
+    }
+}

@@ -1,0 +1,227 @@
+internal import ClientRuntime
+internal import ConnectAPI
+internal import ConnectCore
+internal import HTTP
+internal import Model
+internal import Platform
+internal import TextFormats
+
+/// The endpoints that read, alter and reset a connector's offsets (KIP-875).
+extension RESTAPI {
+    /// An element of a request. A nil offset is a reset.
+    private typealias Change = (partition: JSONValue, offset: JSONValue?)
+
+    func listOffsets(_ call: Call) throws -> HTTPResponse {
+        let services = try services(for: connector(call.name))
+        do { return try offsets(services) } catch let error as ConnectError {
+            throw error.masking(services.secrets)
+        }
+    }
+
+    private func offsets(_ services: PluginServices) throws -> HTTPResponse {
+        var pairs: [(partition: JSONValue, offset: JSONValue)] = []
+        if services.setup.plugin.kind == .sink {
+            pairs = try sinkOffsets(services).sorted { $0.key < $1.key }.map {
+                partition, committed in
+                (
+                    JSONValue([
+                        "kafka_topic": .string(partition.topic.text),
+                        "kafka_partition": .integer(partition.partition),
+                    ]),
+                    JSONValue(["kafka_offset": .integer(committed.offset.rawValue)])
+                )
+            }
+        } else {
+            pairs = try services.storedOffsets().read(services.interruption).map {
+                (try $0.key.fields.json(), try $0.value.json())
+            }
+            pairs.sort { $0.partition.text() < $1.partition.text() }
+        }
+        return .json(
+            JSONValue([
+                "offsets": .array(
+                    pairs.map { JSONValue(["partition": $0.partition, "offset": $0.offset]) })
+            ]))
+    }
+
+    func modifyOffsets(_ call: Call, isReset: Bool) throws -> HTTPResponse {
+        let changes = isReset ? nil : try Self.changes(in: call.body())
+        let services = try services(for: stoppedConnector(call.name))
+        let isManaged: Bool
+        do {
+            let isSink = services.setup.plugin.kind == .sink
+            isManaged =
+                try isSink
+                ? modifySinkOffsets(changes, services) : modifySourceOffsets(changes, services)
+        } catch let error as ConnectError {
+            let isInvalid = error.kind == .config || error.kind == .data
+            throw RequestError(isInvalid ? 400 : 500, error.description.masking(services.secrets))
+        }
+        let verb = isReset ? "reset" : "altered"
+        let message =
+            isManaged
+            ? "The offsets for this connector have been \(verb) successfully"
+            : "The Connect framework-managed offsets for this connector have been \(verb) successfully. "
+                + "Offsets that the connector keeps in an external system are unchanged."
+        return .json(JSONValue(["message": .string(message)]))
+    }
+
+    private func services(for connector: ClusterConfigState.Connector) throws -> PluginServices {
+        let setup = try worker.setUp(connector.settings)
+        return PluginServices(Job(setup.name), setup, worker: worker, interruption: makeDeadline())
+    }
+
+    /// Returns a stopped connector once its tasks have made their last commits, which would overwrite a change.
+    private func stoppedConnector(_ name: String) throws -> ClusterConfigState.Connector {
+        var current = try leaderSnapshot()
+        // A task's status is deleted when the task has ended. The status of a dead worker's task remains.
+        let deadline =
+            SystemClock.monotonic() + worker.config[WorkerSetting.shutdownTimeout] + .seconds(1)
+        while true {
+            let connector = try current.config.existing(name)
+            guard current.config.targetState(of: name) == .stopped, connector.tasks.isEmpty else {
+                throw RequestError(
+                    400,
+                    "Connectors must be in the STOPPED state before their offsets can be modified. "
+                        + "Stop the connector with `martlet connect stop` or PUT /connectors/\(name)/stop."
+                )
+            }
+            let hasTasks = current.statuses.jobs.keys.contains { $0.connector == name && $0.isTask }
+            guard hasTasks, SystemClock.monotonic() < deadline else { return connector }
+            SystemThread.sleep(for: .milliseconds(50))
+            current = try snapshot()
+        }
+    }
+
+    private static func changes(in body: JSONValue) throws(RequestError) -> [Change] {
+        guard let elements = body["offsets"]?.array, !elements.isEmpty else {
+            throw RequestError(400, "The body must have a non-empty array named offsets.")
+        }
+        // A missing offset is a reset, so a misspelled member must not be ignored.
+        let names = elements.flatMap { $0.members ?? [] }.map(\.name)
+        if let unknown = names.first(where: { $0 != "partition" && $0 != "offset" }) {
+            throw RequestError(
+                400,
+                "The member \(unknown) is unknown. An element of offsets has a partition and an offset."
+            )
+        }
+        return elements.map {
+            ($0["partition"] ?? .null, $0["offset"] == .null ? nil : $0["offset"])
+        }
+    }
+
+    // MARK: Sources
+
+    /// Returns true if the connector has checked the offsets. Nil `changes` reset all offsets.
+    private func modifySourceOffsets(_ changes: [Change]?, _ services: PluginServices) throws
+        -> Bool
+    {
+        var offsets: [SourcePartition: SourceOffset?] = [:]
+        for change in changes ?? [] {
+            let offset = change.offset.flatMap(SourceOffset.init(json:))
+            guard let fields = SourceOffset(json: change.partition),
+                (offset == nil) == (change.offset == nil)
+            else {
+                throw RequestError(
+                    400,
+                    "A partition and an offset must be objects of strings, numbers and booleans.")
+            }
+            offsets[SourcePartition(fields)] = .some(offset)
+        }
+        if worker.isExactlyOnce {
+            try perform { [name = services.job.connector] in
+                $0.fenceEarlierTasks(of: name, then: $1)
+            }
+        }
+        let store = try services.storedOffsets()
+        let current = try store.read(services.interruption)
+        if changes == nil { offsets = current.mapValues { _ in nil } }
+        let isManaged = try (services.makeConnector() as? any SourceConnector)?.alterOffsets(
+            offsets)
+        try store.write(offsets, within: .seconds(60))
+        return isManaged == true
+    }
+
+    // MARK: Sinks
+
+    private func sinkOffsets(_ services: PluginServices) throws -> [TopicPartition: CommittedOffset]
+    {
+        let group = services.setup.clients.groupID
+        return try worker.admin(for: services.setup, services.interruption).perform(
+            "read the offsets of group \(group)"
+        ) {
+            try await $0.listGroupOffsets(group)
+        }
+    }
+
+    private static func sinkOffsets(in changes: [Change]) throws(RequestError) -> [TopicPartition:
+        Int64?]
+    {
+        func number(_ value: JSONValue?) -> Int64? {
+            (value?.number?.int64 ?? value?.string.flatMap { Int64($0) }).flatMap {
+                $0 < 0 ? nil : $0
+            }
+        }
+        var offsets: [TopicPartition: Int64?] = [:]
+        for change in changes {
+            let offset = number(change.offset?["kafka_offset"])
+            guard let topic = change.partition["kafka_topic"]?.string,
+                (offset == nil) == (change.offset == nil),
+                let partition = number(change.partition["kafka_partition"]).flatMap(
+                    Int32.init(exactly:))
+            else {
+                throw RequestError(
+                    400,
+                    "A sink's partition needs kafka_topic and kafka_partition, and its offset needs kafka_offset."
+                )
+            }
+            guard TopicName.isValid(topic) else {
+                throw RequestError(400, TopicName.error(for: topic).message)
+            }
+            offsets[TopicPartition(Identifier(topic), partition)] = .some(offset)
+        }
+        return offsets
+    }
+
+    /// Waits up to 15 seconds for a group to become empty. A task that was stopped while it joined the group cannot
+    /// leave it, so its member remains until its session expires.
+    private static func waitUntilEmpty(_ group: Identifier, _ admin: Admin) async {
+        for _ in 0..<60 {
+            // The request that follows reports any error, and accepts a group that does not exist.
+            do { if try await admin.describeGroup(group).members.isEmpty { return } } catch {
+                return
+            }
+            await admin.sleep(for: .milliseconds(250))
+        }
+    }
+
+    private func modifySinkOffsets(_ changes: [Change]?, _ services: PluginServices) throws -> Bool
+    {
+        let offsets =
+            try changes.map(Self.sinkOffsets(in:)) ?? sinkOffsets(services).mapValues { _ in nil }
+        let request = Dictionary(
+            uniqueKeysWithValues: offsets.map { (SinkPartition($0.key), $0.value) })
+        let isManaged = try (services.makeConnector() as? any SinkConnector)?.alterOffsets(request)
+        let (group, isReset) = (services.setup.clients.groupID, changes == nil)
+        let admin = try worker.admin(for: services.setup, services.interruption)
+        try admin.perform("change the offsets of group \(group), which must have no members") {
+            admin in
+            await Self.waitUntilEmpty(group, admin)
+            var failures: [ClientError?] = []
+            if isReset {
+                failures = await admin.deleteGroups([group]).map(\.failure)
+                if case .rejected(.groupIdNotFound, _)?? = failures.first { return }
+            } else {
+                let altered = offsets.compactMapValues { $0.map { CommittedOffset(Offset($0)) } }
+                failures = try await admin.alterGroupOffsets(group, altered).map(\.failure)
+                let deleted = offsets.filter { $0.value == nil }.keys.sorted()
+                if !deleted.isEmpty {
+                    failures += try await admin.deleteGroupOffsets(group, of: deleted).map(
+                        \.failure)
+                }
+            }
+            for case let failure? in failures { throw failure }
+        }
+        return isManaged == true
+    }
+}

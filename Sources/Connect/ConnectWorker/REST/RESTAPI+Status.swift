@@ -1,0 +1,123 @@
+internal import ConnectAPI
+internal import ConnectCore
+internal import HTTP
+internal import TextFormats
+
+/// The endpoints that describe connectors and tasks.
+extension RESTAPI {
+    func listConnectors(_ call: Call) throws -> HTTPResponse {
+        let (current, expansions) = (try snapshot(), call.request.parameters("expand"))
+        let names = current.config.connectors.keys.sorted()
+        guard !expansions.isEmpty else { return .json(.array(names.map(JSONValue.string))) }
+        let members = try names.map { name in
+            let value = JSONValue([
+                "status": expansions.contains("status") ? try status(name, in: current) : nil,
+                "info": expansions.contains("info") ? try info(name, in: current) : nil,
+            ])
+            return JSONValue.Member(name: name, value: value)
+        }
+        return .json(.object(members))
+    }
+
+    func info(_ name: String, in current: Snapshot) throws -> JSONValue {
+        let connector = try current.config.existing(name)
+        return JSONValue([
+            "name": .string(name), "config": JSONValue(settings: connector.settings),
+            "tasks": .array(connector.tasks.indices.map { Self.taskID(name, $0) }),
+            "type": .string(type(of: connector)),
+        ])
+    }
+
+    /// - Parameter restarting: The jobs that are shown as RESTARTING.
+    func status(_ name: String, in current: Snapshot, restarting: Set<Job> = []) throws -> JSONValue
+    {
+        let connector = try current.config.existing(name)
+        let metrics = worker.metrics.snapshot
+        let states = current.config.jobs(of: name).map {
+            state(
+                of: $0, in: current, isRestarting: restarting.contains($0),
+                metrics: metrics[$0])
+        }
+        return JSONValue([
+            "name": .string(name), "connector": states[0],
+            "tasks": .array(Array(states.dropFirst())),
+            "type": .string(type(of: connector)),
+        ])
+    }
+
+    func listTasks(_ call: Call) throws -> HTTPResponse {
+        let tasks = try connector(call.name).tasks.enumerated().map {
+            JSONValue(["id": Self.taskID(call.name, $0), "config": JSONValue(settings: $1)])
+        }
+        return .json(.array(tasks))
+    }
+
+    func taskStatus(_ call: Call) throws -> HTTPResponse {
+        let (job, current) = try task(call)
+        return .json(
+            state(
+                of: job, in: current, isRestarting: false,
+                metrics: worker.metrics.snapshot[job]))
+    }
+
+    /// Returns the task that a path names.
+    func task(_ call: Call) throws -> (Job, Snapshot) {
+        let current = try snapshot(with: call.name)
+        guard let job = Int(call.parameters[1]).map({ Job(call.name, task: $0) }),
+            current.config.contains(job)
+        else {
+            throw RequestError(404, "Task \(call.name)-\(call.parameters[1]) not found")
+        }
+        return (job, current)
+    }
+
+    func listTopics(_ call: Call) throws -> HTTPResponse {
+        try requireTopicTracking()
+        let topics = try snapshot().statuses.topics[call.name] ?? []
+        let value = JSONValue(["topics": .array(topics.sorted().map(JSONValue.string))])
+        return .json(.object([JSONValue.Member(name: call.name, value: value)]))
+    }
+
+    func resetTopics(_ call: Call) throws -> HTTPResponse {
+        try requireTopicTracking()
+        guard worker.config[WorkerSetting.allowsTopicReset] else {
+            throw RequestError(403, "Topic tracking reset is disabled.")
+        }
+        try perform { [name = call.name] in $0.resetTopics(of: name, then: $1) }
+        return HTTPResponse(status: 202)
+    }
+
+    private func requireTopicTracking() throws(RequestError) {
+        guard worker.config[WorkerSetting.tracksTopics] else {
+            throw RequestError(403, "Topic tracking is disabled.")
+        }
+    }
+
+    private static func taskID(_ name: String, _ number: Int) -> JSONValue {
+        JSONValue(["connector": .string(name), "task": .integer(number)])
+    }
+
+    func type(of connector: ClusterConfigState.Connector) -> String {
+        do { return try worker.plugin(for: connector.settings).kind.rawValue } catch {
+            return "unknown"
+        }
+    }
+
+    private func state(
+        of job: Job, in current: Snapshot, isRestarting: Bool, metrics: WorkerMetrics.TaskMetrics?
+    ) -> JSONValue {
+        let status = current.statuses.jobs[job]
+        // The activity in the status topic is a few seconds old, so the task's own worker uses the current one.
+        var activity =
+            (current.assignedJobs.contains(job) ? metrics?.activity : status?.activity)
+            ?? TaskActivity()
+        if status?.state != .running { activity.retryCause = nil }
+        let standard = JSONValue([
+            "id": job.task.map { .integer($0) },
+            "state": .string((isRestarting ? .restarting : status?.state ?? .unassigned).rawValue),
+            "worker_id": .string(status?.workerID ?? ""), "version": .nullable(status?.version),
+            "trace": isRestarting ? nil : status?.trace.map(JSONValue.string),
+        ])
+        return .object((standard.members ?? []) + activity.members)
+    }
+}

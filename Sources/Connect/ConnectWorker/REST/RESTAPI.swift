@@ -1,0 +1,206 @@
+internal import Bytes
+internal import ConnectAPI
+internal import ConnectCore
+internal import HTTP
+internal import Model
+internal import Ports
+internal import Synchronization
+internal import TextFormats
+
+/// The endpoints of Kafka Connect's REST API. They run on threads that may block, and call the herder on its event
+/// loop.
+final class RESTAPI: Sendable {
+    /// A request and the parameters of its path.
+    struct Call {
+        let request: HTTPRequest
+        let parameters: [String]
+
+        /// The first parameter, which names a connector, a plug-in or a logger.
+        var name: String { parameters[0] }
+    }
+
+    /// A copy of the herder's state.
+    struct Snapshot: Sendable {
+        let config: ClusterConfigState
+        let statuses: StatusTable
+        let membership: WorkerMembership?
+        let rebalanceTimes: RebalanceTimes?
+        let assignedJobs: Set<Job>
+        let isReady: Bool
+    }
+
+    typealias Endpoint = @Sendable (RESTAPI, Call) throws -> HTTPResponse
+
+    static let router: HTTPRouter<Endpoint> = {
+        var router = HTTPRouter<Endpoint>()
+        router.add("GET", "/") { api, _ in api.serverInfo() }
+        router.add("GET", "/health") { api, _ in api.health() }
+        router.add("GET", "/metrics") { api, _ in try api.metrics() }
+        router.add("GET", "/connectors") { try $0.listConnectors($1) }
+        router.add("POST", "/connectors") { try $0.createConnector($1) }
+        router.add("GET", "/connectors/{name}") {
+            .json(try $0.info($1.name, in: $0.snapshot(with: $1.name)))
+        }
+        router.add("DELETE", "/connectors/{name}") { try $0.deleteConnector($1) }
+        router.add("GET", "/connectors/{name}/config") {
+            .json(JSONValue(settings: try $0.connector($1.name).settings))
+        }
+        router.add("PUT", "/connectors/{name}/config") { try $0.putConfig($1) }
+        router.add("PATCH", "/connectors/{name}/config") { try $0.patchConfig($1) }
+        router.add("GET", "/connectors/{name}/status") {
+            .json(try $0.status($1.name, in: $0.snapshot(with: $1.name)))
+        }
+        router.add("PUT", "/connectors/{name}/pause") { try $0.setTargetState(.paused, $1) }
+        router.add("PUT", "/connectors/{name}/resume") { try $0.setTargetState(.started, $1) }
+        router.add("PUT", "/connectors/{name}/stop") { try $0.setTargetState(.stopped, $1) }
+        router.add("POST", "/connectors/{name}/restart") { try $0.restartConnector($1) }
+        router.add("GET", "/connectors/{name}/tasks") { try $0.listTasks($1) }
+        router.add("GET", "/connectors/{name}/tasks/{id}/status") { try $0.taskStatus($1) }
+        router.add("POST", "/connectors/{name}/tasks/{id}/restart") { try $0.restartTask($1) }
+        router.add("GET", "/connectors/{name}/topics") { try $0.listTopics($1) }
+        router.add("PUT", "/connectors/{name}/topics/reset") { try $0.resetTopics($1) }
+        router.add("GET", "/connectors/{name}/offsets") { try $0.listOffsets($1) }
+        router.add("PATCH", "/connectors/{name}/offsets") {
+            try $0.modifyOffsets($1, isReset: false)
+        }
+        router.add("DELETE", "/connectors/{name}/offsets") {
+            try $0.modifyOffsets($1, isReset: true)
+        }
+        router.add("GET", "/connector-plugins") { try $0.listPlugins($1) }
+        router.add("GET", "/connector-plugins/{name}/config") { try $0.pluginConfig($1) }
+        router.add("PUT", "/connector-plugins/{name}/config/validate") { try $0.validateConfig($1) }
+        router.add("POST", "/dry-run") { try $0.dryRun($1) }
+        router.add("GET", "/admin/loggers") { api, _ in api.listLoggers() }
+        router.add("GET", "/admin/loggers/{name}") { try $0.logger($1) }
+        router.add("PUT", "/admin/loggers/{name}") { try $0.setLogger($1) }
+        return router
+    }()
+
+    let worker: Worker
+    let herder: LoopBound<Herder>
+    /// The Kafka version whose REST API this is.
+    let version: String
+    /// The ID of the Kafka cluster. It is set when the worker has started.
+    let kafkaClusterID = Mutex<String?>(nil)
+    /// The time at which each logger's level was last changed.
+    let loggerChanges = Mutex<[String: Timestamp]>([:])
+
+    init(_ worker: Worker, herder: LoopBound<Herder>, version: String) {
+        (self.worker, self.herder, self.version) = (worker, herder, version)
+    }
+
+    // MARK: The herder
+
+    func snapshot() throws(ConnectError) -> Snapshot {
+        try herder.promise(of: Snapshot.self) { herder, done in
+            done(
+                Snapshot(
+                    config: herder.config, statuses: herder.statuses, membership: herder.membership,
+                    rebalanceTimes: herder.rebalanceTimes, assignedJobs: herder.assignedJobs,
+                    isReady: herder.isReady))
+        }.value("read its state", within: .seconds(10), nil)
+    }
+
+    /// Returns a snapshot that contains a connector. The connector may just have been created through another worker.
+    func snapshot(with name: String) throws -> Snapshot {
+        var current = try snapshot()
+        if current.config.connectors[name] == nil {
+            try perform { $0.refreshConfig(then: $1) }
+            current = try snapshot()
+        }
+        guard current.config.connectors[name] != nil else {
+            throw RequestError.unknownConnector(name)
+        }
+        return current
+    }
+
+    func connector(_ name: String) throws -> ClusterConfigState.Connector {
+        try snapshot(with: name).config.existing(name)
+    }
+
+    /// Runs an operation of the herder and waits for its end.
+    func perform(
+        _ operation:
+            @escaping @Sendable (Herder, @escaping @Sendable (RequestError?) -> Void) -> Void
+    ) throws {
+        if let error = try herder.promise(operation).value("complete the request", nil) {
+            throw error
+        }
+    }
+
+    /// Changes the configuration. On a follower, it throws an error that has the request forwarded to the leader.
+    func change(
+        _ decide: @escaping @Sendable (ClusterConfigState) throws(RequestError) -> [ConfigRecord]
+    ) throws {
+        try perform { $0.changeConfig(decide, then: $1) }
+    }
+
+    /// Returns the latest state if this worker is the leader, and otherwise has the request forwarded.
+    func leaderSnapshot() throws -> Snapshot {
+        try change { _ in [] }
+        return try snapshot()
+    }
+
+    /// Returns an interruption that ends a call to a plug-in before the request times out.
+    func makeDeadline() -> Interruption {
+        let (interruption, loop) = (Interruption(), herder.loop)
+        loop.post { loop.scheduleTimer(at: loop.now + .seconds(80)) { interruption.request() } }
+        return interruption
+    }
+}
+
+extension ClusterConfigState {
+    /// Returns the connector whose name has exactly these bytes. Swift also treats other Unicode forms of a name as
+    /// equal, but their records in the config topic would have different keys.
+    func existing(_ name: String) throws(RequestError) -> Connector {
+        guard let index = connectors.index(forKey: name),
+            connectors[index].key.utf8.elementsEqual(name.utf8)
+        else { throw .unknownConnector(name) }
+        return connectors[index].value
+    }
+}
+
+extension RESTAPI.Call {
+    func body() throws(RequestError) -> JSONValue {
+        let type = request.header("Content-Type")?.lowercased() ?? "application/json"
+        guard type.hasPrefix("application/json") else {
+            throw RequestError(415, "The Content-Type must be application/json.")
+        }
+        guard let text = request.body.utf8 else {
+            throw RequestError(400, "The request body is not UTF-8.")
+        }
+        do { return try JSONValue(parsing: text) } catch {
+            throw RequestError(400, "The request body is \(error).")
+        }
+    }
+
+    func flag(_ name: String, default value: Bool = false) -> Bool {
+        request.parameters(name).first.map { $0.lowercased() == "true" } ?? value
+    }
+}
+
+extension JSONValue {
+    func requireSettings() throws(RequestError) -> JobSettings {
+        guard let settings else {
+            throw RequestError(400, "A configuration must be a JSON object of strings.")
+        }
+        guard settings.count <= Self.settingsMax else {
+            throw RequestError(
+                400, "A configuration may have at most \(Self.settingsMax) settings.")
+        }
+        guard settings.encodedSize <= JobSettings.encodedSizeMax else {
+            throw RequestError(
+                400, "A configuration may have at most \(JobSettings.encodedSizeMax) bytes.")
+        }
+        return settings
+    }
+
+    /// The maximum number of settings of a connector, which bounds the cost of validation.
+    private static let settingsMax = 5_000
+}
+
+extension HTTPResponse {
+    static func json(_ body: JSONValue, status: Int = 200) -> HTTPResponse {
+        HTTPResponse(status: status, text: body.text(), contentType: "application/json")
+    }
+}

@@ -1,0 +1,113 @@
+package import ClientRuntime
+internal import ClientSetup
+package import ConnectAPI
+internal import ConnectCore
+internal import Model
+package import TextFormats
+
+/// The settings of a connector's Kafka clients: the worker's `producer.`, `consumer.` and `admin.` settings, and the
+/// connector's overrides (KIP-458). As in Kafka, these clients do not inherit the worker's own credentials.
+package struct ClientSettings: Sendable {
+    package enum Role: String, CaseIterable {
+        case producer, consumer, admin
+    }
+
+    let worker: Config
+    let connector: JobSettings
+
+    private func properties(_ role: Role, defaults: JobSettings = [:]) -> Properties {
+        var settings = defaults
+        settings["bootstrap.servers"] = worker.properties["bootstrap.servers"]
+        settings.merge(worker.properties.withPrefix("\(role).")) { $1 }
+        settings.merge(connector.withPrefix("\(role).override.")) { $1 }
+        return Properties(settings)
+    }
+
+    /// Parses connection and security settings. Blocks while it reads key stores.
+    package static func client(_ properties: Properties, warn: (String) -> Void = { _ in })
+        throws(ConnectError) -> ClientConfiguration
+    {
+        try parsing {
+            var client = ClientConfiguration(
+                bootstrapServers: try ServerAddress.list(properties["bootstrap.servers"] ?? ""))
+            try client.update(from: properties)
+            try client.updateSecurity(from: properties, jaasFile: JavaOptions.jaasFile, warn: warn)
+            return client
+        }
+    }
+
+    func client(_ role: Role, id: String) throws(ConnectError) -> ClientConfiguration {
+        try Self.client(properties(role, defaults: ["client.id": id]))
+    }
+
+    /// Returns the producer's settings. By default it retries for as long as Kafka is unavailable.
+    func producer(transactionalID: Identifier? = nil, transactionLength: Duration = .zero)
+        throws(ConnectError)
+        -> ProducerConfiguration
+    {
+        var producer = ProducerConfiguration()
+        // A source is often faster than Kafka. Large batches drain its backlog, and a small buffer bounds its memory.
+        (producer.batchBytes, producer.bufferBytes) = (128 << 10, 8 << 20)
+        producer.deliveryTimeout = .milliseconds(Int32.max)
+        if transactionalID == nil { producer.blockMax = producer.deliveryTimeout }
+        producer.transactionTimeout += min(transactionLength, .minutes(10))
+        var properties = properties(.producer)
+        properties["transactional.id"] = transactionalID?.text
+        try Self.parsing { _ = try producer.update(from: properties) }
+        return producer
+    }
+
+    /// The ID of a sink's consumer group.
+    var groupID: Identifier {
+        Identifier(properties(.consumer)["group.id"] ?? "connect-\(connector["name"] ?? "")")
+    }
+
+    /// Returns the consumer's settings, and the maximum number of records in one call of `put`.
+    func consumer() throws(ConnectError) -> (settings: ConsumerConfiguration, batchSize: Int) {
+        // The short session lets the partitions of a dead worker's task move as soon as the task does.
+        let properties = properties(
+            .consumer, defaults: ["auto.offset.reset": "earliest", "session.timeout.ms": "10000"])
+        var (consumer, group) = (ConsumerConfiguration(), GroupConfiguration(id: groupID))
+        try Self.parsing {
+            try consumer.update(from: properties)
+            try group.update(from: properties)
+        }
+        group.commitsAutomatically = false
+        consumer.group = group
+        guard let batchSize = Int(properties["max.poll.records"] ?? "500"), batchSize > 0 else {
+            throw ConnectError(.config, "max.poll.records must be a positive number.")
+        }
+        return (consumer, batchSize)
+    }
+
+    /// Returns a problem for each override that the worker's policy forbids.
+    func forbiddenOverrides() -> [ConfigProblem] {
+        let policy = worker[WorkerSetting.overridePolicy]
+        return Role.allCases.flatMap { role in
+            connector.withPrefix("\(role).override.").keys.sorted().filter {
+                !isAllowed($0, policy: policy)
+            }.map {
+                ConfigProblem(
+                    "\(role).override.\($0)",
+                    "The '\(policy)' policy does not allow '\($0)' to be overridden.")
+            }
+        }
+    }
+
+    private func isAllowed(_ name: String, policy: String) -> Bool {
+        switch policy {
+        // A token URL can name a local file, whose contents the client would send to a broker of the user's choice.
+        case "All": name != "sasl.oauthbearer.token.endpoint.url"
+        case "Principal":
+            ["security.protocol", "sasl.mechanism", "sasl.jaas.config"].contains(name)
+        case "Allowlist": worker[WorkerSetting.overrideAllowlist].contains(name)
+        default: false
+        }
+    }
+
+    package static func parsing<Value>(_ body: () throws -> Value) throws(ConnectError) -> Value {
+        do { return try body() } catch {
+            throw ConnectError(.config, "A client setting is invalid: \(error)")
+        }
+    }
+}

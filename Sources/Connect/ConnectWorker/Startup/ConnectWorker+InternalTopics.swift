@@ -1,0 +1,24 @@
+package import ClientRuntime
+internal import ConnectAPI
+internal import ConnectCore
+internal import Model
+
+extension ConnectWorker {
+    /// Returns the offset, config and status topics that a distributed worker's properties file describes, and the
+    /// settings of a client that can create them (KIP-1209).
+    package static func internalTopics(ofWorkerFile path: String) throws -> (
+        client: ClientConfiguration, topics: [NewTopic]
+    ) {
+        // The topics do not depend on the group, and Kafka's tool does not require its name.
+        let settings = try settings(inFile: path).merging(["group.id": "unused"]) { own, _ in own }
+        let properties = try WorkerProperties(settings, isDistributed: true)
+        let topics = try properties.internalTopics()
+        let described = [topics.offsets, topics.config, topics.status].map { topic in
+            NewTopic(
+                name: topic.name, partitionCount: topic.partitionCount,
+                replicationFactor: topic.replicationFactor,
+                configs: topic.creationSettings.map { ConfigSetting($0.key, $0.value) })
+        }
+        return (properties.client, described)
+    }
+}

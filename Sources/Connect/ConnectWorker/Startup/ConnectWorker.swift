@@ -1,0 +1,133 @@
+public import ConnectAPI
+internal import ConnectCore
+internal import Model
+internal import Platform
+internal import Ports
+internal import Synchronization
+internal import Telemetry
+package import TextFormats
+
+/// The entry point of a Connect worker process.
+public enum ConnectWorker {
+    /// Where a worker keeps its state.
+    public enum Mode: String, Sendable {
+        /// One process runs all connectors. Configurations are kept in memory, and source offsets in a file.
+        case standalone
+        /// Workers with the same `group.id` share the connectors, and keep all state in Kafka topics.
+        case distributed
+    }
+
+    /// The version of Kafka Connect whose REST API and formats the worker implements.
+    static let kafkaVersion = "4.3.1"
+
+    /// Runs a worker on the calling thread until the process receives SIGTERM or SIGINT. It logs to standard error.
+    /// Call it at most once in a process, because it installs signal handlers.
+    ///
+    /// - Parameters:
+    ///   - arguments: The path of the worker's properties file. In standalone mode, the paths of connector files in
+    ///     properties or JSON format may follow.
+    ///   - plugins: The connectors, converters, transforms and predicates that the worker offers.
+    /// - Returns: The exit code: 0 after a signal, and 1 if the worker could not start.
+    public static func run(_ mode: Mode, arguments: [String], plugins: [Plugin]) -> Int32 {
+        guard let path = arguments.first, !path.hasPrefix("-"),
+            mode == .standalone || arguments.count == 1
+        else {
+            let connectors =
+                mode == .standalone ? " [connector.properties | connector.json]..." : ""
+            HostProcess.writeError(
+                "usage: connect-\(mode.rawValue) worker.properties\(connectors)\n")
+            return 1
+        }
+        do {
+            let connectors = try arguments.dropFirst().map {
+                (path: $0, request: try creationRequest(inFile: $0))
+            }
+            let properties = try WorkerProperties(
+                settings(inFile: path), isDistributed: mode == .distributed)
+            defer { LogWriter.flush() }
+            try serve(properties, connectors: connectors, plugins: PluginRegistry(plugins))
+            return 0
+        } catch {
+            HostProcess.writeError("The worker cannot start. \(error)\n")
+            return 1
+        }
+    }
+
+    private static func serve(
+        _ properties: WorkerProperties, connectors: [(path: String, request: JSONValue)],
+        plugins: PluginRegistry
+    ) throws {
+        let (writer, shutdown) = try prepareProcess()
+        let logging = Logging(clock: { SystemClock.wall() }, sink: { writer.write($0) })
+        // A level can be set only for the loggers that exist.
+        for plugin in plugins.plugins where plugin.connectorType != nil {
+            _ = logging.log(plugin.descriptor.className)
+        }
+        let worker = try RunningWorker(properties, plugins: plugins, logging: logging)
+        let log = worker.api.worker.log
+        for warning in properties.warnings {
+            log.warn("configurationWarning", ["message": warning])
+        }
+        defer {
+            worker.stop()
+            log.info("stopped")
+        }
+        do {
+            let clusterID = try worker.start(shutdown)
+            for (path, request) in connectors {
+                do { _ = try worker.api.createConnector(request) } catch {
+                    throw ConnectError(.config, "\(path): \(error)")
+                }
+            }
+            worker.api.kafkaClusterID.withLock { $0 = clusterID }
+        } catch {
+            if shutdown.isRequested { return } else { throw error }
+        }
+        log.info("started", ["url": worker.url])
+        while !shutdown.isRequested {
+            _ = Promise<Bool>().wait(for: .seconds(10), shutdown)
+            logging.reportSuppressed()
+        }
+    }
+
+    /// Starts the log writer and installs the signal handlers, which request `shutdown`.
+    static func prepareProcess() throws -> (writer: LogWriter, shutdown: Interruption) {
+        Signals.ignoreBrokenPipes()
+        HostProcess.keepFreedMemory()
+        _ = try HostProcess.raiseDescriptorLimit()
+        let writer = try LogWriter(
+            lineDropped: {},
+            gapLine: { "\(SystemClock.wall().iso8601) WARN logLinesDropped count=\($0)" })
+        LogWriter.flushOnCrash()
+        let shutdown = Interruption()
+        try Signals.watch([.terminate, .interrupt, .hangUp]) { _ in shutdown.request() }
+        return (writer, shutdown)
+    }
+
+    /// Reads a properties file.
+    package static func settings(inFile path: String) throws -> [String: String] {
+        do { return JobSettings(try Properties(parsing: LinuxFileSystem().text(of: path))) } catch {
+            throw ConnectError(.config, "\(path): \(error)")
+        }
+    }
+
+    /// Reads a connector file, which has properties, a JSON object of settings, or a creation request (KIP-980).
+    package static func creationRequest(inFile path: String) throws -> JSONValue {
+        let text: String
+        do { text = try LinuxFileSystem().text(of: path) } catch {
+            throw ConnectError(.config, "\(path): \(error.reason)")
+        }
+        var body: JSONValue
+        if text.trimmedAsInJava.hasPrefix("{") {
+            do { body = try JSONValue(parsing: text) } catch {
+                throw ConnectError(.config, "\(path) is \(error).")
+            }
+        } else {
+            body = JSONValue(settings: JobSettings(try Properties(parsing: text)))
+        }
+        if body["config"]?.members == nil {
+            body = JSONValue(["name": body["name"], "config": body])
+        }
+        return body
+    }
+}

@@ -1,0 +1,228 @@
+internal import ClientRuntime
+package import ConnectAPI
+internal import ConnectCore
+internal import HTTP
+internal import HTTPServer
+internal import Model
+internal import Networking
+internal import Platform
+internal import Ports
+private import Synchronization
+internal import Telemetry
+
+/// A distributed worker whose connectors come from a file instead of the REST API. A dedicated MirrorMaker runs one for
+/// each replication flow. It corresponds to Kafka's `MirrorHerder`.
+///
+/// Each worker starts on its own thread, so a cluster that is unavailable delays only the flows that write to it.
+package final class DedicatedWorker: Sendable {
+    package struct Specification: Sendable {
+        /// The name in log lines and in the worker's ID.
+        let name: String
+        /// The path segments under which the process serves this worker's requests.
+        let restPath: [String]
+        let settings: [String: String]
+        let connectors: [[String: String]]
+
+        package init(
+            name: String, restPath: [String], settings: [String: String],
+            connectors: [[String: String]]
+        ) {
+            (self.name, self.restPath) = (name, restPath)
+            (self.settings, self.connectors) = (settings, connectors)
+        }
+    }
+
+    private static let leadershipCheckInterval = Duration.milliseconds(200)
+
+    private let specification: Specification
+    private let running: RunningWorker
+    private let frontend: RESTFrontend
+    private var api: RESTAPI { running.api }
+
+    /// Runs the workers until the process receives SIGTERM or SIGINT, or until one of them fails to start.
+    ///
+    /// - Parameter servesREST: Whether the process listens on the `listeners` of the first worker.
+    package static func run(
+        _ specifications: [Specification], servesREST: Bool, warnings: [String], plugins: [Plugin]
+    ) throws {
+        let properties = try specifications.map { specification in
+            do { return try WorkerProperties(specification.settings, isDistributed: true) } catch {
+                throw ConnectError(.config, "\(specification.name): \(error)")
+            }
+        }
+        guard let first = properties.first else { return }
+        let (writer, shutdown) = try ConnectWorker.prepareProcess()
+        defer { LogWriter.flush() }
+        let logging = Logging(clock: { SystemClock.wall() }, sink: { writer.write($0) })
+        let log = logging.log("org.apache.kafka.connect.mirror.MirrorMaker")
+        for warning in warnings + Set(properties.flatMap(\.warnings)).sorted() {
+            log.warn("configurationWarning", ["message": warning])
+        }
+        let started = Promise<[DedicatedWorker]>()
+        let bound = servesREST ? try listen(first, workers: started, log: log) : nil
+        defer { for server in bound?.servers ?? [] { server.stop() } }
+        let workers = try zip(specifications, properties).map { specification, properties in
+            let logging = Logging(
+                clock: { SystemClock.wall() },
+                sink: { writer.write("\($0) flow=\(specification.name)") })
+            return try DedicatedWorker(
+                specification, properties, listener: bound?.advertised,
+                plugins: PluginRegistry(plugins), logging: logging)
+        }
+        for worker in workers { try worker.validateConnectors(shutdown) }
+        started.resolve(workers)
+        let failures = try workers.map { try $0.startThread(shutdown) }
+        while !shutdown.isRequested {
+            _ = Promise<Bool>().wait(for: .seconds(10), shutdown)
+            logging.reportSuppressed()
+            for worker in workers { worker.api.worker.logging.reportSuppressed() }
+        }
+        // Each thread limits the time that its worker takes to stop.
+        if let failure = failures.compactMap({ $0.wait(for: .hours(1)) ?? nil }).first {
+            throw failure
+        }
+    }
+
+    private init(
+        _ specification: Specification, _ properties: WorkerProperties, listener: RESTListener?,
+        plugins: PluginRegistry, logging: Logging
+    ) throws {
+        self.specification = specification
+        let host = RESTListener(scheme: "http", host: LocalHost.canonicalName, port: 0)
+        var herder = try properties.herder(advertising: listener ?? host)
+        herder.cluster?.restPath = specification.restPath
+        herder.workerID = "\(listener?.authority ?? host.host)/\(specification.name)"
+        if listener == nil {
+            herder.workerID += "/" + String(LinuxEntropy().next(), radix: 16)
+            herder.cluster?.membership.url = HerderConfiguration.Cluster.noURL
+        }
+        running = try RunningWorker(
+            properties, herder: herder, plugins: plugins, logging: logging)
+        frontend = try RESTFrontend(running.api, http: running.http)
+    }
+
+    private func validateConnectors(_ shutdown: Interruption) throws(ConnectError) {
+        for settings in specification.connectors {
+            let problems = try ConnectorValidation(
+                settings, worker: api.worker, interruption: shutdown
+            ).problems
+            guard problems.isEmpty else {
+                throw ConnectError(.config, "\(specification.name): \(ConnectError(problems))")
+            }
+        }
+    }
+
+    // MARK: The worker's thread
+
+    /// Starts the worker. The promise resolves when it has stopped, with the error that made it stop.
+    private func startThread(_ shutdown: Interruption) throws -> Promise<ConnectError?> {
+        let ended = Promise<ConnectError?>()
+        try SystemThread(name: "connect-flow") { [self] in
+            var failure: ConnectError?
+            do { try serve(shutdown) } catch {
+                if !shutdown.isRequested {
+                    failure = ConnectError(.failed, "\(specification.name): \(error)")
+                }
+            }
+            shutdown.request()
+            running.stop()
+            api.worker.log.info("stopped")
+            ended.resolve(failure)
+        }.detach()
+        return ended
+    }
+
+    private func serve(_ shutdown: Interruption) throws {
+        try waitForCluster(shutdown)
+        let clusterID = try running.start(shutdown)
+        api.kafkaClusterID.withLock { $0 = clusterID }
+        api.worker.log.info("started")
+        var isConfigured = false
+        while !shutdown.isRequested {
+            do {
+                // Only a new leader writes, so nodes with different files do not keep overwriting each other.
+                let membership = try api.snapshot().membership
+                if membership?.isStable == true {
+                    let isLeader = membership?.isLeader == true
+                    if isLeader, !isConfigured { try writeConnectors(shutdown) }
+                    isConfigured = isLeader
+                }
+            } catch {
+                guard !shutdown.isRequested else { return }
+                api.worker.log.write(
+                    .warn, "connectorsNotConfigured", peer: "", ["cause": "\(error)"])
+            }
+            _ = Promise<Bool>().wait(for: Self.leadershipCheckInterval, shutdown)
+        }
+    }
+
+    /// Waits until the worker's cluster responds. Throws other errors, such as wrong credentials.
+    private func waitForCluster(_ shutdown: Interruption) throws(ConnectError) {
+        while true {
+            let outage: ClientError? = try running.admin(shutdown).perform("connect to Kafka") {
+                do throws(ClientError) {
+                    try await $0.waitUntilReachable(within: .seconds(10))
+                } catch {
+                    if case .timedOut = error { return error }
+                    guard error.isRetriable else { throw error }
+                    return error
+                }
+                return nil
+            }
+            guard let outage else { return }
+            api.worker.log.warn("clusterUnavailable", ["cause": outage])
+        }
+    }
+
+    /// Writes the settings of the connectors that differ from those in the config topic.
+    private func writeConnectors(_ shutdown: Interruption) throws(ConnectError) {
+        let connectors = specification.connectors.map { (name: $0["name"] ?? "", settings: $0) }
+        try api.herder.promise(of: RequestError?.self) { herder, done in
+            let decide: Herder.Decision = { config in
+                connectors.filter { config.connectors[$0.name]?.settings != $0.settings }
+                    .map { .connector($0.name, $0.settings) }
+            }
+            herder.changeConfig(decide, then: done)
+        }.check("write the connectors' settings", shutdown)
+    }
+
+    // MARK: REST
+
+    private static func listen(
+        _ properties: WorkerProperties, workers: Promise<[DedicatedWorker]>, log: Log
+    ) throws -> (servers: [HTTPServer], advertised: RESTListener) {
+        let bound = try RunningWorker.listen(properties, log: log) { request, _, respond in
+            guard let workers = workers.wait(for: .zero) else {
+                return respond(RequestError(503, "The worker is still starting.").response)
+            }
+            route(request, among: workers, respond)
+        }
+        return (bound.servers, try properties.advertisedListener(among: bound.listeners))
+    }
+
+    /// Serves the signed requests of other nodes (KIP-710), and the endpoints that reveal no settings.
+    private static func route(
+        _ request: HTTPRequest, among workers: [DedicatedWorker],
+        _ respond: @escaping @Sendable (HTTPResponse) -> Void
+    ) {
+        for worker in workers where request.segments.starts(with: worker.specification.restPath) {
+            let path = request.segments.dropFirst(worker.specification.restPath.count)
+            guard
+                let inner = HTTPRequest(
+                    method: request.method,
+                    target: "/" + path.map(PercentEncoding.encode).joined(separator: "/"),
+                    headers: request.headers, body: request.body, peer: request.peer)
+            else { break }
+            let isStatus = path.count == 3 && path.first == "connectors" && path.last == "status"
+            let isMonitoring = isStatus || path == ["health"] || path == ["metrics"]
+            guard Herder.isInternal(inner) || (request.method == "GET" && isMonitoring) else {
+                break
+            }
+            return worker.frontend.handle(inner, scope: .withoutAdmin, respond)
+        }
+        let message =
+            "MirrorMaker serves only /SOURCE/TARGET/health, /SOURCE/TARGET/metrics and "
+            + "/SOURCE/TARGET/connectors/NAME/status, for the flows that it runs."
+        respond(RequestError(404, message).response)
+    }
+}

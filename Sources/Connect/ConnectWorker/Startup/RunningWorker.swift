@@ -1,0 +1,179 @@
+internal import ClientRuntime
+internal import ClientSetup
+internal import ConnectAPI
+internal import ConnectCore
+internal import HTTP
+internal import HTTPClient
+internal import HTTPServer
+internal import Model
+internal import Platform
+internal import Ports
+internal import Synchronization
+internal import Telemetry
+
+/// A worker with its threads, its REST listeners and its herder.
+final class RunningWorker: Sendable {
+    /// The timeout of each step of the startup. The worker logs why it waits.
+    private static let startTimeout = Duration.minutes(5)
+    private static let clientThreadsMax = 8
+    private static let loggerName = "org.apache.kafka.connect.runtime.Herder"
+
+    let api: RESTAPI
+    let http = CurlHTTPClient()
+    let url: String
+    private let properties: WorkerProperties
+    private let herderThread: ClientThread
+    private let servers: [HTTPServer]
+
+    /// Binds the REST listeners and creates all components, without contacting Kafka.
+    convenience init(_ properties: WorkerProperties, plugins: PluginRegistry, logging: Logging)
+        throws
+    {
+        let log = logging.log(Self.loggerName)
+        // The servers start first, because the advertised URL needs their ports.
+        let frontend = Promise<RESTFrontend>()
+        let bound = try Self.listen(properties, log: log) { request, scope, respond in
+            guard let frontend = frontend.wait(for: .zero) else {
+                return respond(RequestError(503, "The worker is still starting.").response)
+            }
+            frontend.handle(request, scope: scope, respond)
+        }
+        let advertised = try properties.advertisedListener(among: bound.listeners)
+        try self.init(
+            properties, herder: properties.herder(advertising: advertised),
+            listening: ("\(advertised.scheme)://\(advertised.authority)/", bound.servers),
+            plugins: plugins, logging: logging)
+        let handler = try RESTFrontend(api, http: http)
+        frontend.resolve(handler)
+        if !handler.requiresAuthentication,
+            bound.listeners.contains(where: { !$0.host.isLoopbackHost })
+        {
+            log.warn(
+                "restAPIUnauthenticated",
+                ["remedy": "Set rest.basic.auth.file, or restrict access to the listeners."])
+        }
+    }
+
+    /// Creates all components except the listeners, without contacting Kafka.
+    init(
+        _ properties: WorkerProperties, herder herderConfiguration: HerderConfiguration,
+        listening: (url: String, servers: [HTTPServer]) = ("", []), plugins: PluginRegistry,
+        logging: Logging
+    ) throws {
+        let (config, log) = (properties.config, logging.log(Self.loggerName))
+        (self.properties, url, servers) = (properties, listening.url, listening.servers)
+        let warn: @Sendable (String) -> Void = {
+            log.write(.warn, "credentialRenewalFailed", peer: "", ["cause": $0])
+        }
+        herderThread = try ClientThread(name: "connect-herder", warn: warn)
+        let runtime = herderThread.runtime
+        let offsets =
+            herderConfiguration.cluster == nil
+            ? try OffsetStore(file: config[WorkerSetting.offsetsFile])
+            : OffsetStore(
+                topic: .offsets(named: Identifier(config[WorkerSetting.offsetTopic]), config),
+                client: properties.client,
+                runtime: runtime, log: log)
+        let threads = try (0..<min(HostProcess.processorCount, Self.clientThreadsMax)).map {
+            try ClientThread(name: "connect-io-\($0)", warn: warn)
+        }
+        let worker = Worker(
+            config: config, plugins: plugins, logging: logging,
+            cluster: herderConfiguration.cluster, offsets: offsets,
+            clientThreads: threads)
+        let runner = ThreadRunner(
+            worker, on: runtime.loop, workerVersion: ConnectWorker.kafkaVersion)
+        let herder = Herder(
+            herderConfiguration, runner: runner, runtime: runtime, http: http, log: log)
+        runner.herder = herder
+        herder.onSessionRenewed = worker.session.renew(until:)
+        api = RESTAPI(
+            worker, herder: LoopBound(herder, on: runtime.loop), version: ConnectWorker.kafkaVersion
+        )
+        herder.onLoggerLevel = { [weak api] name, text in
+            if let level = LogLevel(name: text) { _ = api?.setLevel(level, of: name) }
+        }
+    }
+
+    /// Starts a server for each listener. Returns them, and the regular listeners with their actual ports.
+    static func listen(
+        _ properties: WorkerProperties, log: Log,
+        handle:
+            @escaping @Sendable (
+                HTTPRequest, RESTFrontend.Scope, @escaping @Sendable (HTTPResponse) -> Void
+            ) -> Void
+    ) throws -> (servers: [HTTPServer], listeners: [RESTListener]) {
+        let admin = properties.config[WorkerSetting.adminListeners]
+        let regular = properties.config[WorkerSetting.listeners]
+        let scoped: [(RESTListener, RESTFrontend.Scope)] =
+            regular.map { ($0, admin == nil ? .all : .withoutAdmin) }
+            + (admin ?? []).map { ($0, .admin) }
+        let servers = try scoped.map { listener, scope in
+            let prefixes =
+                (scope == .admin ? ["admin.listeners.https."] : []) + ["listeners.https."]
+            let protected = properties.originPolicy(of: listener).protecting(
+                { request, respond in handle(request, scope, respond) },
+                audit: AuditLog(log, service: RESTFrontend.auditName),
+                render: { RESTFrontend.response(to: $0) })
+            let headers = properties.config[WorkerSetting.responseHeaders]
+            return try HTTPServer(
+                host: listener.host, port: listener.port,
+                tls: listener.scheme == "https" ? properties.restTLS(prefixes: prefixes) : nil,
+                onRejected: { log.write(.warn, "httpRequestRejected", peer: $0, ["cause": $1]) },
+                handler: { request, respond in
+                    protected(request) {
+                        respond(
+                            HTTPResponse(
+                                status: $0.status, headers: $0.headers + headers, body: $0.body))
+                    }
+                })
+        }
+        return (
+            servers,
+            zip(regular, servers).map {
+                RESTListener(scheme: $0.scheme, host: $0.host, port: $1.port)
+            }
+        )
+    }
+
+    /// Returns an admin client with the worker's own credentials.
+    func admin(_ interruption: Interruption) -> BlockingAdmin {
+        BlockingAdmin(
+            client: properties.client, runtime: herderThread.runtime, interruption: interruption)
+    }
+
+    /// Reads the worker's state from Kafka and joins the group. Returns the ID of the Kafka cluster.
+    func start(_ interruption: Interruption) throws -> String {
+        let clusterID = try admin(interruption).perform("connect to Kafka") {
+            try await $0.describeCluster().clusterID
+        }
+        try api.worker.offsets.open(within: Self.startTimeout, interruption, log: api.worker.log)
+        let started = api.herder.promise(of: RequestError?.self) { $0.start(then: $1) }
+        if let error = try started.value(
+            "read its internal topics", within: Self.startTimeout, interruption)
+        {
+            throw error
+        }
+        let deadline = SystemClock.monotonic() + Self.startTimeout
+        while try !api.snapshot().isReady {
+            guard SystemClock.monotonic() < deadline else {
+                throw ConnectError(
+                    .failed, "The worker could not join its group. The log shows the cause.")
+            }
+            _ = Promise<Bool>().wait(for: .milliseconds(20), interruption)
+            try interruption.check()
+        }
+        return clusterID
+    }
+
+    /// Stops all connectors and tasks, which commit their offsets, and leaves the group.
+    func stop() {
+        let timeout = properties.config[WorkerSetting.shutdownTimeout] + .seconds(10)
+        let stopped = api.herder.promise(of: Bool.self) { herder, done in herder.stop { done(true) }
+        }
+        if stopped.wait(for: timeout) == nil {
+            api.worker.log.warn("shutdownTimedOut", ["timeout": timeout])
+        }
+        for server in servers { server.stop() }
+    }
+}

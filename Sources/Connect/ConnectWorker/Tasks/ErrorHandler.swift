@@ -1,0 +1,160 @@
+internal import Bytes
+internal import ClientRuntime
+internal import ConnectAPI
+internal import ConnectCore
+internal import Model
+internal import Records
+
+/// The retries, error tolerance, error log and dead-letter topic of one task (KIP-298). It corresponds to Kafka's
+/// `RetryWithToleranceOperator` and its reporters.
+final class ErrorHandler {
+    /// The record that an error belongs to.
+    enum Origin {
+        case source(topic: String)
+        case sink(ConsumerRecord)
+    }
+
+    let policy: ErrorPolicy
+    private let services: PluginServices
+    private let config: Config
+    private var deadLetters: (topic: Identifier, producer: TaskProducer)?
+
+    /// Creates the handler, and a sink's dead-letter topic if it is missing.
+    init(_ services: PluginServices) throws(ConnectError) {
+        (self.services, config) = (services, services.setup.config)
+        let timeout = config[ConnectorSetting.retryTimeout]
+        policy = ErrorPolicy(
+            toleratesAll: config[ConnectorSetting.tolerance] == .all,
+            retryTimeout: timeout < 0 ? nil : .milliseconds(timeout),
+            backoffMax: config[ConnectorSetting.retryBackoffMax])
+        guard services.setup.plugin.kind == .sink, !config[ConnectorSetting.deadLetterTopic].isEmpty
+        else { return }
+        var topic = NewTopic(name: Identifier(config[ConnectorSetting.deadLetterTopic]))
+        (topic.partitionCount, topic.replicationFactor) = (
+            1, Int16(config[ConnectorSetting.deadLetterReplicas])
+        )
+        try services.worker.admin(for: services.setup, services.interruption).ensureTopic(topic)
+        let clients = services.setup.clients
+        let producer = TaskProducer(
+            try clients.client(.producer, id: "connector-dlq-producer-\(services.job)"),
+            try clients.producer(),
+            runtime: services.worker.nextRuntime())
+        deadLetters = (topic.name, producer)
+    }
+
+    deinit { deadLetters?.producer.close() }
+
+    /// True if failed records are logged or written to a dead-letter topic.
+    var hasReporter: Bool { deadLetters != nil || config[ConnectorSetting.logsErrors] }
+
+    /// Runs `operation`, and retries it as the policy allows. Returns nil if it returns nil or the record is skipped.
+    func process<Output>(
+        _ origin: @autoclosure () -> Origin, _ operation: () throws(RecordFailure) -> Output?
+    ) throws(ConnectError) -> Output? {
+        var retries = 0
+        var firstFailure: Duration?
+        while true {
+            do { return try operation() } catch let failure {
+                services.count(.failedAttempts)
+                let start = firstFailure ?? services.uptime
+                firstFailure = start
+                let decision = policy.decide(
+                    failure.error, retries: retries, elapsed: services.uptime - start)
+                guard case .retry(let delay) = decision else {
+                    try report(failure, of: origin())
+                    return nil
+                }
+                retries += 1
+                services.count(.retries)
+                services.showRetry(failure.error)
+                try services.sleep(for: delay)
+            }
+        }
+    }
+
+    /// Reports a record that has failed for good. Throws unless the policy tolerates the failure.
+    func report(_ failure: RecordFailure, of origin: Origin) throws(ConnectError) {
+        if failure.error.kind == .interrupted { throw failure.error }
+        services.count(.errors)
+        services.set(.lastError, to: Int(services.currentTimeMillis))
+        let place: String
+        switch origin {
+        case .source(let topic): place = "a record for topic \(topic)"
+        case .sink(let record):
+            place = "the record at offset \(record.offset.rawValue) of \(record.partition)"
+            // After a retriable error, the restarted task processes the record again.
+            if !failure.error.isRetriable { try writeDeadLetter(record, failure) }
+        }
+        let step = "\(failure.stage.rawValue) (\(failure.className))"
+        if config[ConnectorSetting.logsErrors] {
+            let record = config[ConnectorSetting.logsMessages] ? place : Password.mask
+            services.count(.logged)
+            services.log.error(
+                "recordFailed", ["stage": step, "record": record, "cause": failure.error])
+        }
+        guard policy.tolerates(failure.error) else {
+            let remedy =
+                "Correct the record or the configuration, or set errors.tolerance=all to skip such records."
+            // After a data error, a restart would fail on the same record, and write another dead letter.
+            throw ConnectError(
+                failure.error.kind == .data ? .fatal : failure.error.kind,
+                "\(step) failed for \(place): \(failure.error)",
+                remedy: failure.error.isRetriable || failure.error.kind == .fatal ? nil : remedy
+            )
+        }
+        services.count(.skipped)
+        if !hasReporter { services.warn("recordSkipped", failure.error) }
+    }
+
+    /// Blocks until the dead-letter topic has all reported records. Returns false if it does not within `timeout`.
+    func flush(within timeout: Duration) throws(ConnectError) -> Bool {
+        guard let producer = deadLetters?.producer else { return true }
+        return try countingFailure { () throws(ConnectError) in
+            try producer.waitUntilAcknowledged(for: timeout)
+        }
+    }
+
+    private func countingFailure(_ wait: () throws(ConnectError) -> Bool) throws(ConnectError)
+        -> Bool
+    {
+        do { return try wait() } catch {
+            services.count(.deadLetterFailures)
+            throw error
+        }
+    }
+
+    private func writeDeadLetter(_ record: ConsumerRecord, _ failure: RecordFailure)
+        throws(ConnectError)
+    {
+        guard let (topic, producer) = deadLetters else { return }
+        var letter = ProducerRecord(
+            topic: topic, key: record.key, value: record.value, headers: record.headers)
+        letter.timestamp = record.timestamp.rawValue < 0 ? nil : record.timestamp
+        if config[ConnectorSetting.addsDeadLetterHeaders] {
+            let message = String(failure.error.description.masking(services.secrets).prefix(4_000))
+            let context: KeyValuePairs = [
+                "topic": record.partition.topic.text,
+                "partition": String(record.partition.partition),
+                "offset": String(record.offset.rawValue), "connector.name": services.job.connector,
+                "task.id": String(services.job.task ?? 0), "stage": failure.stage.rawValue,
+                "class.name": failure.className,
+                "exception.class.name": failure.error.javaClassName,
+                "exception.message": message,
+                "exception.stacktrace": "\(failure.error.javaClassName): \(message)",
+            ]
+            letter.headers += context.map {
+                RecordHeader(
+                    key: SharedBytes(utf8: "__connect.errors." + $0.key),
+                    value: SharedBytes(utf8: $0.value))
+            }
+        }
+        func hasCapacity() throws(ConnectError) -> Bool {
+            try producer.waitForCapacity(for: .milliseconds(200))
+        }
+        while try !countingFailure(hasCapacity) {
+            try services.interruption.check()
+        }
+        producer.submit([letter])
+        services.count(.deadLetters)
+    }
+}

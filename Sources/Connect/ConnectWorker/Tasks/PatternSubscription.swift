@@ -1,0 +1,56 @@
+internal import ClientRuntime
+internal import ConnectAPI
+internal import Model
+internal import Patterns
+
+/// The topics that match a sink's `topics.regex`.
+///
+/// The task's thread evaluates the pattern, in Java's syntax and with a limit on backtracking. The consumer would
+/// evaluate it without a limit, on an event loop that the clients of other connectors share.
+struct PatternSubscription {
+    /// The timeout of a search, and the longest wait for the next one while the task has no topic.
+    private static let retryInterval = Duration.seconds(10)
+
+    private let pattern: CapturingPattern
+    private let admin: BlockingAdmin
+    private var topics: [Identifier] = []
+    private var nextSearch = Duration.zero
+
+    /// - Parameter client: The settings of the task's consumer, which determine the topics that it may see.
+    init(_ text: String, client: ClientConfiguration, _ services: PluginServices)
+        throws(ConnectError)
+    {
+        do { pattern = try CapturingPattern(text) } catch {
+            throw ConnectError(.config, "The setting topics.regex is invalid: \(error).")
+        }
+        admin = BlockingAdmin(
+            client: client, runtime: services.worker.nextRuntime(),
+            interruption: services.interruption,
+            timeout: Self.retryInterval)
+    }
+
+    /// Lists the topics every `metadata.max.age.ms`. Returns the matching ones if they have changed.
+    mutating func changedTopics(_ services: PluginServices) throws(ConnectError) -> [Identifier]? {
+        guard services.uptime >= nextSearch else { return nil }
+        let all: [TopicDescription]
+        do { all = try admin.perform("list the topics") { try await $0.listTopics() } } catch {
+            if error.kind == .interrupted { throw error }
+            services.warn("topicSearchFailed", error)
+            nextSearch = services.uptime + Self.retryInterval
+            return nil
+        }
+        let previous = topics
+        do {
+            topics = try all.filter { try !$0.isInternal && pattern.matches($0.name.text) }.map(
+                \.name)
+        } catch {
+            throw ConnectError(
+                .config, "The setting topics.regex cannot be applied to a topic's name: \(error).",
+                remedy: "Simplify the regular expression.")
+        }
+        let interval = max(admin.client.metadataMaxAge, .milliseconds(100))
+        nextSearch =
+            services.uptime + (topics.isEmpty ? min(interval, Self.retryInterval) : interval)
+        return topics == previous ? nil : topics
+    }
+}

@@ -1,0 +1,177 @@
+internal import Bytes
+internal import ClientRuntime
+internal import ConnectAPI
+internal import ConnectCore
+internal import Model
+internal import Records
+
+/// The failure of one record, and the step of the pipeline at which it occurred.
+struct RecordFailure: Error {
+    /// A step. The raw value is Kafka's name, which dead-letter records carry.
+    enum Stage: String {
+        case keyConverter = "KEY_CONVERTER"
+        case valueConverter = "VALUE_CONVERTER"
+        case headerConverter = "HEADER_CONVERTER"
+        case transformation = "TRANSFORMATION"
+        case put = "TASK_PUT"
+        case produce = "KAFKA_PRODUCE"
+    }
+
+    let stage: Stage
+    /// The class name of the plug-in that failed.
+    let className: String
+    let error: ConnectError
+}
+
+/// The converters and transforms of one task. It corresponds to Kafka's `TransformationChain`, and to the conversion
+/// methods of its task classes.
+final class RecordPipeline {
+    /// A transform and its predicate.
+    struct Step {
+        let alias: String
+        let className: String
+        let transformation: any Transformation
+        let predicate: (any RecordPredicate)?
+        let isNegated: Bool
+
+        func applies(to record: ConnectRecord) throws(ConnectError) -> Bool {
+            try predicate?.test(record) != isNegated
+        }
+
+        /// Applies the transform, whatever the predicate returns.
+        func apply(to record: ConnectRecord) throws(ConnectError) -> ConnectRecord? {
+            guard let next = try transformation.apply(record) else { return nil }
+            guard next.topic.utf8.count <= RecordPipeline.topicLengthMax else {
+                throw TopicName.error(for: next.topic)
+            }
+            return next
+        }
+    }
+
+    /// The limit on a topic name between transforms, each of which could otherwise multiply its length.
+    private static let topicLengthMax = 1_000
+    /// The limit on the encoded header values of a record. A transform can copy one large field into many headers.
+    private static let headerBytesMax = 128 << 20
+
+    private let key: (name: String, converter: any Converter)
+    private let value: (name: String, converter: any Converter)
+    private let header: (name: String, converter: any HeaderConverter)
+    private(set) var steps: [Step] = []
+
+    /// Returns the class name and the settings of a converter: the connector's if it names one, else the worker's.
+    static func converter(_ key: ConfigKey<String>, _ settings: JobSettings, worker: Config) -> (
+        String, JobSettings
+    ) {
+        guard let name = settings[key.name] else {
+            return (worker[key], worker.properties.withPrefix(key.name + "."))
+        }
+        return (name, settings.withPrefix(key.name + "."))
+    }
+
+    init(_ config: Config, worker: Config, plugins: PluginRegistry) throws(ConnectError) {
+        let all = config.properties
+        var (name, settings) = Self.converter(WorkerSetting.keyConverter, all, worker: worker)
+        key = (name, try plugins.makeConverter(name, properties: settings, isKey: true))
+        (name, settings) = Self.converter(WorkerSetting.valueConverter, all, worker: worker)
+        value = (name, try plugins.makeConverter(name, properties: settings, isKey: false))
+        (name, settings) = Self.converter(WorkerSetting.headerConverter, all, worker: worker)
+        header = (name, try plugins.makeHeaderConverter(name, properties: settings))
+        for alias in config[ConnectorSetting.transforms] {
+            let own = all.withPrefix("transforms.\(alias).")
+            var predicate: (any RecordPredicate)?
+            if let alias = own["predicate"] {
+                let settings = all.withPrefix("predicates.\(alias.trimmedAsInJava).")
+                predicate = try plugins.makePredicate(settings["type"] ?? "", properties: settings)
+            }
+            let type = own["type"] ?? ""
+            let step = Step(
+                alias: alias, className: type,
+                transformation: try plugins.makeTransformation(type, properties: own),
+                predicate: predicate,
+                isNegated: own["negate"]?.trimmedAsInJava.lowercased() == "true")
+            steps.append(step)
+        }
+    }
+
+    /// Applies the transforms. Returns nil if one of them drops the record.
+    func transform(_ record: consuming ConnectRecord) throws(RecordFailure) -> ConnectRecord? {
+        var record = consume record
+        for step in steps {
+            do {
+                guard try step.applies(to: record) else { continue }
+                guard let next = try step.apply(to: record) else { return nil }
+                record = next
+            } catch {
+                throw RecordFailure(stage: .transformation, className: step.className, error: error)
+            }
+        }
+        return record
+    }
+
+    func encode(_ record: ConnectRecord) throws(RecordFailure) -> ProducerRecord {
+        var encoded = ProducerRecord(
+            topic: Identifier(record.topic), partition: record.partition, value: nil)
+        encoded.timestamp = record.timestamp.flatMap { $0 < 0 ? nil : Timestamp($0) }
+        var (stage, headerBytes) = (RecordFailure.Stage.headerConverter, 0)
+        do throws(ConnectError) {
+            for field in record.headers {
+                let bytes = try header.converter.encodeHeader(field, topic: record.topic)
+                headerBytes += bytes?.count ?? 0
+                guard headerBytes <= Self.headerBytesMax else {
+                    throw ConnectError(
+                        .data, "The record's headers exceed \(Self.headerBytesMax) bytes.")
+                }
+                encoded.headers.append(
+                    RecordHeader(
+                        key: SharedBytes(utf8: field.key), value: bytes.map { SharedBytes($0) }))
+            }
+            stage = .keyConverter
+            encoded.key = try key.converter.encode(record.key, topic: record.topic).map {
+                SharedBytes($0)
+            }
+            stage = .valueConverter
+            encoded.value = try value.converter.encode(record.value, topic: record.topic).map {
+                SharedBytes($0)
+            }
+        } catch {
+            throw failure(at: stage, error)
+        }
+        return encoded
+    }
+
+    func decode(_ consumed: ConsumerRecord) throws(RecordFailure) -> ConnectRecord {
+        let topic = consumed.partition.topic.text
+        var record = ConnectRecord(
+            topic: topic, partition: consumed.partition.partition, value: .null,
+            timestamp: consumed.timestamp.rawValue < 0 ? nil : consumed.timestamp.rawValue,
+            offset: consumed.offset.rawValue)
+        var stage = RecordFailure.Stage.keyConverter
+        let lookUp = { (name: String) in
+            consumed.headers.last { $0.key == SharedBytes(utf8: name) }?.value?.array
+        }
+        do {
+            record.key = try key.converter.decode(consumed.key?.array, topic: topic, header: lookUp)
+            stage = .valueConverter
+            record.value = try value.converter.decode(
+                consumed.value?.array, topic: topic, header: lookUp)
+            stage = .headerConverter
+            for field in consumed.headers {
+                let name = String(decoding: field.key.array, as: UTF8.self)
+                record.headers.append(
+                    Header(
+                        name,
+                        try header.converter.decodeHeader(
+                            field.value?.array, key: name, topic: topic)))
+            }
+        } catch {
+            throw failure(at: stage, error)
+        }
+        return record
+    }
+
+    private func failure(at stage: RecordFailure.Stage, _ error: ConnectError) -> RecordFailure {
+        let name =
+            stage == .keyConverter ? key.name : stage == .valueConverter ? value.name : header.name
+        return RecordFailure(stage: stage, className: name, error: error)
+    }
+}

@@ -1,0 +1,91 @@
+internal import ConnectAPI
+internal import ConnectCore
+internal import Model
+internal import Platform
+internal import Ports
+
+/// The thread-safe link between the herder and the thread of one run.
+final class RunControl: Sendable {
+    private struct State {
+        var isPaused: Bool
+        /// The pause state that the herder was last informed of.
+        var reportedPause: Bool?
+        var isStopping = false
+        var isAbandoned = false
+    }
+
+    let id: RunID
+    let spec: JobSpec
+    let herder: LoopBound<Herder>
+    let interruption = Interruption()
+    private let metrics: WorkerMetrics
+    private let session: GroupSession
+    private let state: ConditionMonitor<State>
+
+    init(
+        _ id: RunID, _ spec: JobSpec, isPaused: Bool, herder: LoopBound<Herder>,
+        metrics: WorkerMetrics, session: GroupSession
+    ) {
+        (self.id, self.spec, self.herder, self.metrics) = (id, spec, herder, metrics)
+        self.session = session
+        state = ConditionMonitor(State(isPaused: isPaused))
+    }
+
+    // MARK: The herder's side
+
+    func setPaused(_ isPaused: Bool) { state.changeAndWakeAll { $0.isPaused = isPaused } }
+
+    func stop() {
+        interruption.request()
+        state.changeAndWakeAll { $0.isStopping = true }
+    }
+
+    /// True if the run has confirmed a state.
+    var hasStarted: Bool { state.withLock { $0.reportedPause != nil } }
+
+    /// Marks a run that did not stop in time. Another run may replace it, so it must not commit offsets any more.
+    func abandon() { state.withLock { $0.isAbandoned = true } }
+
+    // MARK: The run's side
+
+    var isAbandoned: Bool { state.withLock { $0.isAbandoned } || session.isPastShutdownTimeout }
+
+    /// Returns if the worker is still a member of its group. Otherwise it throws once the herder has stopped the run.
+    func checkGroupSession() throws(ConnectError) {
+        while session.hasEnded {
+            try interruption.check()
+            _ = Promise<Bool>().wait(for: .milliseconds(100), interruption)
+        }
+    }
+
+    /// Returns whether the run must pause, and confirms any change to the herder. Call it between batches.
+    func confirmPauseState() -> Bool {
+        let (isPaused, previous) = state.withLock {
+            ($0.isPaused, exchange(&$0.reportedPause, with: $0.isPaused))
+        }
+        if previous == nil { metrics.countStartup(of: id.job, succeeded: true) }
+        if isPaused != previous {
+            metrics.setState(isPaused ? .paused : .running, of: id.job)
+            herder.post { [id] in $0.runChangedState(id, isPaused: isPaused) }
+        }
+        return isPaused
+    }
+
+    /// Blocks until the run is resumed or stopped, for at most `timeout`.
+    func waitWhilePaused(for timeout: Duration) {
+        _ = state.wait(before: SystemClock.monotonic() + timeout) {
+            $0.isPaused && !$0.isStopping ? nil : true
+        }
+    }
+
+    /// Blocks a task that was started in the paused state, so that it does not connect to its external system.
+    func waitUntilStartAllowed() throws(ConnectError) {
+        while state.withLock({ $0.isPaused }), confirmPauseState() {
+            try interruption.check()
+            waitWhilePaused(for: .seconds(60))
+        }
+        try interruption.check()
+    }
+
+    func track(topic: String) { herder.post { [id] in $0.track(topic: topic, usedBy: id.job) } }
+}

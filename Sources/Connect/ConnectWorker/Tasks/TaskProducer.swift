@@ -1,0 +1,188 @@
+package import ClientRuntime
+package import ConnectAPI
+internal import ConnectCore
+internal import Model
+internal import Platform
+internal import Ports
+
+/// A task's producer. The task's thread submits whole batches, and the producer's event loop appends their records.
+///
+/// After the first failure, the producer appends no further record, and its waiting methods throw.
+package final class TaskProducer: Sendable {
+    /// A record that Kafka has stored, or that was skipped if `position` is nil.
+    typealias Receipt = (token: UInt64, position: RecordPosition?)
+
+    struct Options {
+        /// Whether `takeReceipts` returns a receipt for each record.
+        var keepsReceipts = false
+        /// If it is set, records that Kafka rejects individually are skipped, and it receives the error.
+        var onSkipped: (@Sendable (ClientError) -> Void)?
+    }
+
+    fileprivate struct State {
+        var options = Options()
+        var batches = SubmittedBatches()
+        /// The number of batches with records that are not in the producer's buffer yet.
+        var backlog = 0
+        var failure: ClientError?
+        var receipts: [Receipt] = []
+        /// The time of the last acknowledgement, or of the submission that ended an idle period.
+        var lastProgress = Instant.zero
+    }
+
+    private let state = ConditionMonitor(State())
+    private let appender: LoopBound<Appender>
+
+    package init(
+        _ client: ClientConfiguration, _ settings: ProducerConfiguration, runtime: ClientRuntime
+    ) {
+        let driver = ClientDriver(client, producer: settings, runtime: runtime)
+        appender = LoopBound(Appender(driver, state), on: runtime.loop)
+    }
+
+    func setOptions(_ options: Options) { state.withLock { $0.options = options } }
+
+    /// The token of the next submitted record. Tokens count up by one.
+    var nextToken: UInt64 { state.withLock { $0.batches.nextToken } }
+
+    var unacknowledgedCount: Int { state.withLock { $0.batches.unacknowledgedCount } }
+
+    /// How long Kafka has acknowledged none of the submitted records.
+    var stallTime: Duration {
+        state.withLock { $0.batches.isEmpty ? .zero : SystemClock.monotonic() - $0.lastProgress }
+    }
+
+    /// Sends records. `offsets` become committable once Kafka has these and all earlier records.
+    package func submit(_ records: [ProducerRecord], offsets: [SourcePartition: SourceOffset] = [:])
+    {
+        state.withLock { state in
+            if state.batches.isEmpty { state.lastProgress = SystemClock.monotonic() }
+            state.batches.submit(recordCount: records.count, offsets: offsets)
+            if !records.isEmpty { state.backlog += 1 }
+        }
+        if !records.isEmpty { appender.post { $0.append(records) } }
+    }
+
+    func takeCommittable() -> [SourcePartition: SourceOffset] {
+        state.withLock { $0.batches.takeCommittable() }
+    }
+
+    func takeReceipts() -> [Receipt] { state.withLock { exchange(&$0.receipts, with: []) } }
+
+    /// Blocks until the producer can take another batch. Returns false after `timeout`.
+    func waitForCapacity(for timeout: Duration) throws(ConnectError) -> Bool {
+        try wait(for: timeout) { $0.backlog <= 1 }
+    }
+
+    /// Blocks until Kafka has all submitted records. Returns false after `timeout`.
+    package func waitUntilAcknowledged(for timeout: Duration) throws(ConnectError) -> Bool {
+        appender.post { $0.driver.flush() }
+        return try wait(for: timeout) { $0.batches.isEmpty }
+    }
+
+    private func wait(for timeout: Duration, until condition: (State) -> Bool) throws(ConnectError)
+        -> Bool
+    {
+        let outcome = state.wait(before: SystemClock.monotonic() + timeout) {
+            state -> ClientError?? in
+            state.failure != nil || condition(state) ? .some(state.failure) : .none
+        }
+        guard let failure = outcome.flatMap({ $0 }) else { return outcome != nil }
+        guard failure.rejectsRecord else { throw .failed("write to Kafka", failure) }
+        throw ConnectError(
+            .fatal, "Kafka did not accept a record: \(failure).",
+            remedy:
+                "Check producer.override.max.request.size and the topic's settings, and restart the task."
+        )
+    }
+
+    func beginTransaction() { appender.post { $0.beginTransaction() } }
+
+    func perform(_ operation: TransactionOperation) -> Promise<ClientError?> {
+        appender.promise { $0.driver.perform(operation, then: $1) }
+    }
+
+    package func close() { appender.post { $0.driver.close() } }
+}
+
+/// The part of a `TaskProducer` that is confined to the event loop.
+private final class Appender {
+    let driver: ClientDriver
+    private let state: ConditionMonitor<TaskProducer.State>
+    private var batches: [ArraySlice<ProducerRecord>] = []
+    private var nextToken: UInt64 = 0
+    private var hasFailed = false
+
+    init(_ driver: ClientDriver, _ state: ConditionMonitor<TaskProducer.State>) {
+        (self.driver, self.state) = (driver, state)
+        driver.onBufferAvailable = { [weak self] in self?.drain() }
+        driver.onDelivery = { [weak self] in self?.delivered($0) }
+    }
+
+    func beginTransaction() {
+        do { try driver.beginTransaction() } catch { failed([], error) }
+    }
+
+    func append(_ records: [ProducerRecord]) {
+        batches.append(records[...])
+        drain()
+    }
+
+    private func drain() {
+        while !batches.isEmpty {
+            while let record = batches[0].first {
+                guard !hasFailed else { return }
+                do { if try driver.send(record, token: nextToken) == .bufferFull { return } } catch
+                {
+                    failed([nextToken], error)
+                }
+                nextToken += 1
+                batches[0].removeFirst()
+            }
+            batches.removeFirst()
+            state.changeAndWakeAll { $0.backlog -= 1 }
+        }
+    }
+
+    private func delivered(_ report: DeliveryReport) {
+        switch report.outcome {
+        case .failed(let error): failed(report.tokens, error)
+        case .written(let base, _):
+            state.changeAndWakeAll { state in
+                state.batches.acknowledge(report.tokens)
+                state.lastProgress = driver.runtime.loop.now
+                guard state.options.keepsReceipts else { return }
+                for (index, token) in report.tokens.enumerated() {
+                    let position = RecordPosition(
+                        topic: report.partition.topic.text, partition: report.partition.partition,
+                        offset: base == .none ? -1 : base.rawValue &+ Int64(index))
+                    state.receipts.append((token, position))
+                }
+            }
+        }
+    }
+
+    private func failed(_ tokens: [UInt64], _ error: ClientError) {
+        state.changeAndWakeAll { state in
+            // An error for a batch of several records does not show which of them is invalid.
+            guard error.rejectsRecord, tokens.count == 1, let onSkipped = state.options.onSkipped
+            else {
+                (state.failure, hasFailed) = (state.failure ?? error, true)
+                return
+            }
+            onSkipped(error)
+            state.batches.acknowledge(tokens)
+            if state.options.keepsReceipts { state.receipts += tokens.map { ($0, nil) } }
+        }
+    }
+}
+
+extension ClientError {
+    /// True if the record itself is the cause, so that sending it again cannot succeed.
+    fileprivate var rejectsRecord: Bool {
+        switch self {
+        case .recordTooLarge, .rejected(.messageTooLarge, _), .rejected(.invalidRecord, _): true
+        default: false
+        }
+    }
+}

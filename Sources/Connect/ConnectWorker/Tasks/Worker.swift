@@ -1,0 +1,139 @@
+internal import ClientRuntime
+internal import ClientSetup
+internal import ConnectAPI
+internal import ConnectCore
+internal import Model
+internal import Ports
+private import Synchronization
+internal import Telemetry
+
+/// The resources that all connectors, tasks and REST requests of a worker share.
+final class Worker: Sendable {
+    let config: Config
+    let plugins: PluginRegistry
+    let logging: Logging
+    let log: Log
+    /// The settings of distributed mode, or nil for a standalone worker.
+    let cluster: HerderConfiguration.Cluster?
+    let offsets: OffsetStore
+    let session: GroupSession
+    let metrics = WorkerMetrics()
+    let pluginMetrics = PluginMetrics()
+    /// The event loops of the tasks' clients. The herder has another one, so that busy tasks cannot delay heartbeats.
+    private let clientThreads: [ClientThread]
+    private let clientCount = Atomic(0)
+
+    init(
+        config: Config, plugins: PluginRegistry, logging: Logging,
+        cluster: HerderConfiguration.Cluster?,
+        offsets: OffsetStore, clientThreads: [ClientThread]
+    ) {
+        (self.config, self.plugins, self.logging) = (config, plugins, logging)
+        (self.cluster, self.offsets, self.clientThreads) = (cluster, offsets, clientThreads)
+        session = GroupSession(shutdownTimeout: config[WorkerSetting.shutdownTimeout])
+        log = logging.log("org.apache.kafka.connect.runtime.Worker")
+    }
+
+    var isExactlyOnce: Bool { cluster != nil && config[WorkerSetting.exactlyOnce] == .enabled }
+
+    /// Returns the event loop for a new client.
+    func nextRuntime() -> ClientRuntime {
+        clientThreads[clientCount.add(1, ordering: .relaxed).newValue % clientThreads.count].runtime
+    }
+
+    /// Returns the plug-in that a connector's settings name.
+    func plugin(for settings: JobSettings) throws(ConnectError) -> Plugin {
+        guard let name = settings["connector.class"] else {
+            throw ConnectError(
+                .config, "The configuration contains no connector type.",
+                remedy: "Set connector.class.")
+        }
+        return try plugins.connector(named: name)
+    }
+
+    /// Resolves and parses a connector's settings. Blocks on disk I/O.
+    func setUp(_ raw: JobSettings) throws(ConnectError) -> ConnectorSetup {
+        let resolved = try ResolvedSettings(raw, worker: config.properties)
+        let plugin = try plugin(for: raw)
+        do {
+            let common = try ConnectorSetting.definition(for: plugin).parse(resolved.values)
+            let clients = ClientSettings(worker: config, connector: resolved.values)
+            let forbidden = clients.forbiddenOverrides()
+            guard forbidden.isEmpty else { throw ConnectError(forbidden) }
+            return ConnectorSetup(
+                plugin: plugin, settings: resolved, config: common, clients: clients)
+        } catch {
+            throw ConnectError(
+                .config, "\(error)".masking(resolved.secrets(plugin.descriptor.config)))
+        }
+    }
+
+    func admin(for setup: ConnectorSetup, _ interruption: Interruption?) throws(ConnectError)
+        -> BlockingAdmin
+    {
+        let client = try setup.clients.client(.admin, id: "connector-adminclient-\(setup.name)")
+        return BlockingAdmin(client: client, runtime: nextRuntime(), interruption: interruption)
+    }
+
+    /// Opens the offsets of a source connector.
+    func openOffsets(of setup: ConnectorSetup, _ interruption: Interruption?) throws(ConnectError)
+        -> ConnectorOffsets
+    {
+        var own: OffsetStore?
+        if let cluster, let sharedTopic = offsets.topic {
+            let client = try setup.clients.client(.producer, id: "connector-offsets-\(setup.name)")
+            let name = setup.config[ConnectorSetting.offsetsTopic].map { Identifier($0) }
+            // A transaction cannot span two clusters, so its offsets must be in the cluster that has its records.
+            let isRemote =
+                isExactlyOnce && client.bootstrapServers != cluster.client.bootstrapServers
+            if isRemote || (name ?? sharedTopic) != sharedTopic {
+                let topic = InternalTopic.offsets(named: name ?? sharedTopic, config)
+                own = OffsetStore(topic: topic, client: client, runtime: nextRuntime(), log: log)
+            }
+        }
+        let opened = ConnectorOffsets(setup.name, shared: offsets, own: own, log: log)
+        try own?.open(within: .seconds(90), interruption, log: log)
+        return opened
+    }
+}
+
+/// A connector's plug-in and its resolved settings.
+struct ConnectorSetup: Sendable {
+    let plugin: Plugin
+    let settings: ResolvedSettings
+    /// The settings of `ConnectorSetting`.
+    let config: Config
+    let clients: ClientSettings
+
+    var name: String { settings.raw["name"] ?? "" }
+    var secrets: [String] { settings.secrets(plugin.descriptor.config) }
+}
+
+extension Plugin {
+    /// The type of a source or sink connector, or nil for other plug-ins.
+    var connectorType: (any Connector.Type)? {
+        switch factory {
+        case .source(let type): type
+        case .sink(let type): type
+        case .converter, .headerConverter, .transformation, .predicate: nil
+        }
+    }
+}
+
+extension InternalTopic {
+    /// Describes an internal topic. The worker settings that start with `prefix` are its topic settings (KIP-605).
+    init(_ name: Identifier, prefix: String, partitions: Int, replicas: Int, _ config: Config) {
+        self.init(name, partitionCount: Int32(partitions), replicationFactor: Int16(replicas))
+        let reserved = ["topic", "partitions", "replication.factor", "file.filename"]
+        settings = config.properties.withPrefix(prefix).filter { !reserved.contains($0.key) }
+        isCreatedAutomatically = config[WorkerSetting.createsInternalTopics]
+    }
+
+    static func offsets(named name: Identifier, _ config: Config) -> InternalTopic {
+        var topic = InternalTopic(
+            name, prefix: "offset.storage.", partitions: config[WorkerSetting.offsetPartitions],
+            replicas: config[WorkerSetting.offsetReplicas], config)
+        topic.isReadLazily = true
+        return topic
+    }
+}

@@ -1,0 +1,68 @@
+package import ClientRuntime
+package import ConnectAPI
+internal import ConnectCore
+private import Synchronization
+
+/// The worker's additional services for built-in connectors that are Kafka clients themselves, such as MirrorMaker's.
+package protocol WorkerServices {
+    /// Returns the event loop for a new client.
+    func nextRuntime() -> ClientRuntime
+    /// Replaces the task's own samples in `/metrics`.
+    func publish(_ metrics: [PluginMetric])
+}
+
+/// One sample of a metric that a plug-in defines.
+package struct PluginMetric: Sendable {
+    /// A label's name and value.
+    package typealias Label = (String, String)
+
+    package struct Family: Hashable, Sendable {
+        /// The name after `kafka_connect_`.
+        let name: String
+        let isCounter: Bool
+        let help: String
+
+        package init(_ name: String, isCounter: Bool = false, _ help: String) {
+            (self.name, self.isCounter, self.help) = (name, isCounter, help)
+        }
+    }
+
+    let family: Family
+    let labels: [Label]
+    let value: Int64
+
+    package init(_ family: Family, labels: [Label], value: Int64) {
+        (self.family, self.labels, self.value) = (family, labels, value)
+    }
+}
+
+/// The samples that the running tasks of a worker have published.
+final class PluginMetrics: Sendable {
+    private let tasks = Mutex<[Job: [PluginMetric]]>([:])
+
+    func set(_ metrics: [PluginMetric], of job: Job) {
+        tasks.withLock { $0[job] = metrics.isEmpty ? nil : metrics }
+    }
+
+    /// The samples of each family, in order of the families' names.
+    var families: [(key: PluginMetric.Family, value: [PluginMetric])] {
+        Dictionary(grouping: tasks.withLock { $0 }.values.joined(), by: \.family)
+            .sorted { $0.key.name < $1.key.name }
+    }
+}
+
+extension PluginServices: WorkerServices {
+    func nextRuntime() -> ClientRuntime { worker.nextRuntime() }
+    func publish(_ metrics: [PluginMetric]) { worker.pluginMetrics.set(metrics, of: job) }
+}
+
+extension PluginContext {
+    /// Returns the additional services. Throws if the context does not belong to a worker.
+    package func workerServices() throws(ConnectError) -> any WorkerServices {
+        if let services = (self as? any ServicedTaskContext)?.services ?? self as? PluginServices {
+            return services
+        }
+        throw ConnectError(
+            .config, "The connector \(connectorName) can run only in a Connect worker.")
+    }
+}

@@ -1,0 +1,23 @@
+public import ConnectAPI
+internal import ConnectDatabase
+internal import ConnectFiles
+internal import ConnectFormats
+internal import ConnectHTTP
+internal import ConnectMirror
+
+/// The plug-ins that `martlet connect-standalone` and `martlet connect-distributed` offer.
+public enum BuiltInPlugins {
+    /// The list, with one line for each module.
+    public static let all: [Plugin] = Array(
+        [
+            ConverterPlugins.all,
+            SchemaConverterPlugins.all,
+            TransformPlugins.all,
+            FilePlugins.all,
+            HTTPPlugins.all,
+            MirrorPlugins.all,
+            S3Plugins.all,
+            PostgresPlugins.all,
+            SQLPlugins.all,
+        ].joined())
+}

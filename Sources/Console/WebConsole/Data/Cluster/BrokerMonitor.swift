@@ -1,0 +1,152 @@
+internal import ClientRuntime
+internal import Model
+internal import Platform
+internal import WireMessages
+
+/// The result of requesting a response from every unfenced broker (decision 0151).
+package struct BrokerObservations: Sendable {
+    package enum State: String, Sendable {
+        /// The broker responds and reports no problem.
+        case up
+        /// The broker responds, but reports that it cannot serve.
+        case notReady = "not-ready"
+        /// The metadata lists the broker as running, but the broker does not respond to the console.
+        case unreachable
+        /// The broker is fenced.
+        case down
+    }
+
+    /// The reason why each unreachable or not-ready broker is in that state.
+    package fileprivate(set) var problems: [Int32: String] = [:]
+    fileprivate var states: [Int32: State] = [:]
+    /// The age of the metadata from which the topology was loaded, or nil if its source does not report the age.
+    package fileprivate(set) var metadataAge: Duration?
+    /// True if the source of the topology has lost contact with the controller.
+    package fileprivate(set) var isMetadataStale = false
+    /// True if two brokers have different metadata at the same offset.
+    package fileprivate(set) var hasDivergedMetadata = false
+
+    package func state(of broker: Int32) -> State { states[broker] ?? .down }
+
+    /// The brokers that the metadata lists as running, but that do not respond.
+    package var unreachable: Set<Int32> { Set(states.filter { $0.value == .unreachable }.keys) }
+}
+
+/// Probes the brokers of a topology, because the metadata alone does not show whether a broker is running: without an
+/// active controller, a dead broker stays unfenced and in every ISR.
+///
+/// The monitor sends requests only while the console is in use, and at most two per second to each broker.
+actor BrokerMonitor {
+    private struct Probe {
+        let address: ServerAddress
+        let admin: Admin
+        /// The result of the latest DescribeCluster request.
+        let response: Cached<Result<ClusterDescription, ClientError>>
+    }
+
+    /// How long a broker may take to respond before it counts as unreachable.
+    private static let timeout = Duration.milliseconds(2_500)
+    /// How long the previous response is used while the next request is in flight.
+    private static let responseAgeMax = Duration.seconds(4)
+
+    private let configuration: ClientConfiguration
+    private let runtime: ClientRuntime
+    private var probes: [Int32: Probe] = [:]
+
+    init(_ configuration: ClientConfiguration, runtime: ClientRuntime) {
+        (self.configuration, self.runtime) = (configuration, runtime)
+    }
+
+    /// Returns the state of the unfenced brokers of `topology`, and the age of its metadata.
+    func observe(_ topology: Topology) async -> BrokerObservations {
+        let responses = await responses(of: topology)
+        var observations = BrokerObservations()
+        var reports: [BrokerHealthReport] = []
+        for (id, response) in responses {
+            switch response {
+            case .failure(let error):
+                (observations.states[id], observations.problems[id]) = (.unreachable, "\(error)")
+            case .success(let cluster)
+            where cluster.clusterID != topology.clusterID
+                || cluster.healthReport?.brokerID.rawValue ?? id != id:
+                observations.states[id] = .unreachable
+                observations.problems[id] = "its advertised address leads to another server"
+            case .success(let cluster):
+                if let report = cluster.healthReport { reports.append(report) }
+                observations.problems[id] = cluster.healthReport?.problem
+                observations.states[id] = observations.problems[id] == nil ? .up : .notReady
+            }
+        }
+        observations.hasDivergedMetadata = reports.contains { first in
+            reports.contains {
+                $0.metadataOffset == first.metadataOffset
+                    && $0.metadataDigest != first.metadataDigest
+            }
+        }
+        // A topology is reused while the metadata does not change, so its source's latest report applies to it.
+        if let source = topology.source {
+            let latest = reports.first { $0.brokerID == source.report.brokerID }
+            let elapsed = latest == nil ? SystemClock.monotonic() - source.receivedAt : .zero
+            observations.metadataAge = (latest ?? source.report).metadataAge.map { $0 + elapsed }
+            observations.isMetadataStale = (latest ?? source.report).isMetadataStale
+        }
+        return observations
+    }
+
+    private func responses(of topology: Topology) async -> [(
+        Int32, Result<ClusterDescription, ClientError>
+    )] {
+        var current: [Int32: Probe] = [:]
+        for broker in topology.brokers where broker.isUp {
+            guard let address = broker.address else { continue }
+            let known =
+                probes[broker.id]?.address == address ? probes.removeValue(forKey: broker.id) : nil
+            current[broker.id] = known ?? makeProbe(address)
+        }
+        let obsolete = probes.values
+        probes = current
+        for probe in obsolete { await probe.admin.close() }
+        return await withTaskGroup(of: (Int32, Result<ClusterDescription, ClientError>).self) {
+            group in
+            for (id, probe) in current {
+                group.addTask { (id, await Self.response(probe.response)) }
+            }
+            var responses: [(Int32, Result<ClusterDescription, ClientError>)] = []
+            for await response in group { responses.append(response) }
+            return responses
+        }
+    }
+
+    /// Returns a recent response without much delay, or waits for a response if there is no recent response.
+    private static func response(_ cached: Cached<Result<ClusterDescription, ClientError>>) async
+        -> Result<ClusterDescription, ClientError>
+    {
+        if let recent = await cached.value(
+            waitingAtMost: .milliseconds(50), staleMax: responseAgeMax)
+        {
+            return recent
+        }
+        do { return try await cached.value() } catch { return .failure(error) }
+    }
+
+    private func makeProbe(_ address: ServerAddress) -> Probe {
+        var direct = configuration
+        direct.bootstrapServers = [address]
+        direct.isDirect = true
+        (direct.operationTimeout, direct.requestTimeout) = (Self.timeout, Self.timeout)
+        direct.connectTimeout = min(Self.timeout, direct.connectTimeout)
+        let admin = Admin(direct, runtime: runtime)
+        // A failure is cached as a value, so that callers do not wait for the next attempt to fail too.
+        let response = Cached<Result<ClusterDescription, ClientError>>(maxAge: .milliseconds(500)) {
+            await Result(of: { () async throws(ClientError) in try await admin.describeCluster() })
+        }
+        return Probe(address: address, admin: admin, response: response)
+    }
+
+    /// Closes all connections.
+    func close() async {
+        let open = probes.values
+        probes = [:]
+        for probe in open { await probe.admin.close() }
+    }
+}

@@ -1,0 +1,89 @@
+package import ClientRuntime
+package import Model
+internal import Platform
+
+/// A value that is loaded on demand and reused for a short time. Concurrent callers share one load.
+package actor Cached<Value: Sendable> {
+    private let maxAge: Duration
+    private let isCurrent: (@Sendable (Value, Instant) async -> Bool)?
+    private let load: @Sendable () async throws(ClientError) -> Value
+    private var latest: (result: Result<Value, ClientError>, at: Instant)?
+    private var loading: Task<Result<Value, ClientError>, Never>?
+    private var generation = 0
+
+    /// - Parameter isCurrent: Returns true if a value that was loaded at this time, and is older than `maxAge`, can
+    ///   still be used. Only `value()` calls it.
+    package init(
+        maxAge: Duration, isCurrent: (@Sendable (Value, Instant) async -> Bool)? = nil,
+        load: @escaping @Sendable () async throws(ClientError) -> Value
+    ) {
+        (self.maxAge, self.isCurrent, self.load) = (maxAge, isCurrent, load)
+    }
+
+    /// Returns the value, or throws the error, of a load that completed within `maxAge`.
+    package func value() async throws(ClientError) -> Value {
+        if let latest, SystemClock.monotonic() - latest.at < maxAge {
+            return try latest.result.get()
+        }
+        if let latest, case .success(let value) = latest.result,
+            await isCurrent?(value, latest.at) == true
+        {
+            return value
+        }
+        return try await startLoading().value.get()
+    }
+
+    /// Like `value`, but does not wait for a slow load. It then returns the previous value, if the previous load
+    /// succeeded within `staleMax`. Returns nil in every other case.
+    package func value(waitingAtMost limit: Duration, staleMax: Duration) async -> Value? {
+        let start = SystemClock.monotonic()
+        if latest.map({ start - $0.at >= maxAge }) ?? true { startLoading() }
+        while loading != nil, SystemClock.monotonic() - start < limit {
+            do { try await Task.sleep(for: .milliseconds(10)) } catch { break }
+        }
+        guard let latest, start - latest.at < staleMax, case .success(let value) = latest.result
+        else { return nil }
+        return value
+    }
+
+    /// Discards the value, and the result of a load that is in flight.
+    package func invalidate() {
+        (latest, loading) = (nil, nil)
+        generation += 1
+    }
+
+    @discardableResult
+    private func startLoading() -> Task<Result<Value, ClientError>, Never> {
+        if let loading { return loading }
+        let started = generation
+        let task = Task {
+            let result = await Result(of: load)
+            if generation == started {
+                (latest, loading) = ((result, SystemClock.monotonic()), nil)
+            }
+            return result
+        }
+        loading = task
+        return task
+    }
+}
+
+extension Result where Success: Sendable, Failure == ClientError {
+    /// Captures the outcome of a client operation.
+    package init(of operation: @Sendable () async throws(ClientError) -> Success) async {
+        do { self = .success(try await operation()) } catch { self = .failure(error) }
+    }
+
+    /// The value, or nil after a failure. Use it only for data that the console shows as unknown.
+    package var success: Success? {
+        guard case .success(let value) = self else { return nil }
+        return value
+    }
+}
+
+extension ErrorCode {
+    /// Throws `rejected` unless the code is `none`.
+    package func throwIfFailure(_ message: String? = nil) throws(ClientError) {
+        guard self == .none else { throw .rejected(self, message: message) }
+    }
+}

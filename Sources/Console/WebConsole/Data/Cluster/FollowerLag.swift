@@ -1,0 +1,61 @@
+internal import ClientCore
+package import ClientRuntime
+package import Model
+internal import Wire
+internal import WireMessages
+
+/// Measures how far followers are behind their leaders.
+package enum FollowerLag {
+    /// The replica ID with which a client may query a follower. The offset in the response is the log end offset.
+    private static let debuggingReplicaID: Int32 = -2
+
+    /// Returns the lag of each replica in records, or nil if its broker or the leader did not respond.
+    package static func load(
+        _ replicas: [(partition: TopicPartition, broker: Int32)], in topology: Topology,
+        using admin: Admin
+    ) async -> [Int64?] {
+        let up = Set(topology.upBrokers.map(\.rawValue))
+        var requested: [Int32: Set<TopicPartition>] = [:]
+        for (partition, broker) in replicas {
+            guard let leader = topology[partition]?.leader, up.contains(leader), up.contains(broker)
+            else { continue }
+            for node in [broker, leader] { requested[node, default: []].insert(partition) }
+        }
+        let responses = await concurrently(Array(requested)) { pair throws(ClientError) in
+            try await admin.send(request(for: pair.value), to: .node(BrokerID(pair.key))).message
+        }
+        var ends: [Int32: [TopicPartition: Int64]] = [:]
+        for case (let pair, .success(let response)) in responses {
+            for topic in response.topics {
+                for entry in topic.partitions where entry.errorCode == .none && entry.offset >= 0 {
+                    ends[pair.key, default: [:]][TopicPartition(topic.name, entry.partitionIndex)] =
+                        entry.offset
+                }
+            }
+        }
+        return replicas.map { partition, broker in
+            guard let leader = topology[partition]?.leader, let end = ends[leader]?[partition],
+                let position = ends[broker]?[partition]
+            else { return nil }
+            return max(0, end - position)
+        }
+    }
+
+    private static func request(for partitions: Set<TopicPartition>) -> ListOffsetsRequest {
+        var request = ListOffsetsRequest()
+        request.replicaID = debuggingReplicaID
+        request.topics = Dictionary(grouping: partitions, by: \.topic).map { name, partitions in
+            var topic = ListOffsetsRequest.ListOffsetsTopic()
+            topic.name = name
+            topic.partitions = partitions.map { partition in
+                var entry = ListOffsetsRequest.ListOffsetsPartition()
+                (entry.partitionIndex, entry.timestamp) = (
+                    partition.partition, OffsetSpec.latest.wireValue
+                )
+                return entry
+            }
+            return topic
+        }
+        return request
+    }
+}

@@ -1,0 +1,92 @@
+internal import Bytes
+internal import ClientRuntime
+internal import Model
+internal import Records
+internal import Wire
+internal import WireMessages
+
+/// Reads batches of one topic from the partition leaders, without a fetch session and without waiting for new records.
+struct PartitionFetcher: Sendable {
+    /// The limit on the decompressed size of one batch.
+    static let batchBytesMax = 32 << 20
+
+    let admin: Admin
+    let topic: Topology.Topic
+    var isolation = IsolationLevel.readUncommitted
+
+    /// Fetches from each partition at its offset. Each leader returns at least one batch, even if that exceeds a limit.
+    ///
+    /// - Parameter bytes: The limit on the total size of all responses.
+    /// - Returns: The result for each partition. The request to a failed leader appears as an error of its partitions.
+    func fetch(
+        _ positions: [(partition: Int32, offset: Int64)], atMost bytes: Int
+    ) async -> [Int32: Result<FetchResponse.PartitionData, ClientError>] {
+        let byLeader = Dictionary(grouping: positions) {
+            topic.partitions[Int($0.partition)].leader
+        }
+        let leaderBytes = Int32(clamping: bytes / max(1, byLeader.count))
+        let partitionBytes = Int32(clamping: bytes / max(1, min(positions.count, 16)))
+        let responses = await concurrently(Array(byLeader)) { pair throws(ClientError) in
+            guard pair.key >= 0 else { throw .rejected(.leaderNotAvailable, message: nil) }
+            var requested = FetchRequest.FetchTopic()
+            requested.topic = topic.name
+            requested.partitions = pair.value.map { partition, offset in
+                var entry = FetchRequest.FetchPartition()
+                (entry.partition, entry.fetchOffset) = (partition, offset)
+                entry.partitionMaxBytes = max(1, partitionBytes)
+                return entry
+            }
+            var request = FetchRequest()
+            (request.replicaID, request.sessionEpoch) = (-1, -1)
+            (request.maxBytes, request.isolationLevel) = (max(1, leaderBytes), isolation.rawValue)
+            request.topics = [requested]
+            // Version 12 is the last one that identifies topics by name.
+            let response = try await admin.send(
+                request, to: .node(BrokerID(pair.key)), versions: 4...12, within: brokerTimeout
+            ).message
+            try response.errorCode.throwIfFailure()
+            return response.responses.flatMap(\.partitions)
+        }
+        var results: [Int32: Result<FetchResponse.PartitionData, ClientError>] = [:]
+        for (pair, result) in responses {
+            switch result {
+            case .failure(let error):
+                for position in pair.value { results[position.partition] = .failure(error) }
+            case .success(let partitions):
+                for data in partitions {
+                    results[data.partitionIndex] =
+                        data.errorCode == .none
+                        ? .success(data) : .failure(.rejected(data.errorCode, message: nil))
+                }
+            }
+        }
+        return results
+    }
+
+    /// Returns the timestamp of the first record at or after `offset`, or nil if only transaction markers follow it.
+    func timestamp(at offset: Int64, of partition: Int32) async throws(ClientError) -> Timestamp? {
+        var position = offset
+        // Each round skips the transaction markers in one response.
+        for _ in 0..<4 {
+            let fetched = await fetch([(partition, position)], atMost: 1 << 10)[partition]
+            var batches = RecordBatchSequence(try fetched?.get().records ?? .empty)
+            let start = position
+            do {
+                while let batch = try batches.next() {
+                    position = batch.nextOffset.rawValue
+                    guard !batch.isControl else { continue }
+                    var records = try batch.records(limit: Self.batchBytesMax)
+                    while let record = try records.next() {
+                        if record.offset.rawValue >= offset { return record.timestamp }
+                    }
+                }
+            } catch {
+                throw .corruptBatch(
+                    TopicPartition(topic.name, partition), offset: Offset(position),
+                    reason: "\(error)")
+            }
+            if position == start { break }
+        }
+        return nil
+    }
+}

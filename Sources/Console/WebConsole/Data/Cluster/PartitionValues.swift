@@ -1,0 +1,117 @@
+package import ClientRuntime
+package import Model
+internal import Wire
+internal import WireMessages
+
+/// A non-negative number, such as an offset or a size, for each partition of some topics.
+package struct PartitionValues: Sendable {
+    /// The values by topic and partition number. An unknown value is -1.
+    private var values: [Identifier: [Int64]] = [:]
+
+    package init(of topics: [Topology.Topic] = []) {
+        for topic in topics {
+            values[topic.name] = Array(repeating: -1, count: topic.partitions.count)
+        }
+    }
+
+    /// The value, or nil if it is unknown. Setting a negative value or that of another partition has no effect.
+    package subscript(topic: Identifier, partition: Int32) -> Int64? {
+        get {
+            guard let all = values[topic], all.indices.contains(Int(partition)) else { return nil }
+            return all[Int(partition)] < 0 ? nil : all[Int(partition)]
+        }
+        set {
+            guard let newValue, newValue >= 0, partition >= 0,
+                partition < values[topic]?.count ?? 0
+            else { return }
+            values[topic]?[Int(partition)] = newValue
+        }
+    }
+
+    package subscript(partition: TopicPartition) -> Int64? {
+        self[partition.topic, partition.partition]
+    }
+
+    /// Returns the sum of a topic's known values, or nil if none is known.
+    package func sum(of topic: Identifier) -> Int64? {
+        let known = values[topic, default: []].filter { (value: Int64) in value >= 0 }
+        return known.isEmpty ? nil : known.reduce(0) { $0.addingSaturating($1) }
+    }
+
+    /// Returns the sum of the increases of a topic's values since `earlier`, or nil if no partition is known in both.
+    package func increase(of topic: Identifier, since earlier: PartitionValues) -> Int64? {
+        var sum: Int64?
+        for (new, old) in zip(values[topic] ?? [], earlier.values[topic] ?? [])
+        where new >= 0 && old >= 0 {
+            sum = (sum ?? 0).addingSaturating(max(0, new - old))
+        }
+        return sum
+    }
+}
+
+extension Int64 {
+    /// Adds two non-negative numbers. The result is at most `Int64.max`.
+    package func addingSaturating(_ other: Int64) -> Int64 {
+        let (sum, overflow) = addingReportingOverflow(other)
+        return overflow ? .max : sum
+    }
+}
+
+extension PartitionValues {
+    /// Looks up an offset for every partition of `topics`, with one concurrent ListOffsets request for each leader.
+    ///
+    /// Unlike `Admin.listOffsets`, this method does not retry. The offsets of a failed leader remain unknown.
+    package static func offsets(
+        _ spec: OffsetSpec, of topics: [Topology.Topic],
+        isolation: IsolationLevel = .readUncommitted, using admin: Admin
+    ) async -> PartitionValues {
+        var requests: [Int32: ListOffsetsRequest] = [:]
+        var empty = ListOffsetsRequest()
+        (empty.replicaID, empty.isolationLevel) = (-1, isolation.rawValue)
+        for topic in topics {
+            var byLeader: [Int32: ListOffsetsRequest.ListOffsetsTopic] = [:]
+            for (number, partition) in topic.partitions.enumerated() where partition.leader >= 0 {
+                var entry = ListOffsetsRequest.ListOffsetsPartition()
+                (entry.partitionIndex, entry.timestamp) = (Int32(number), spec.wireValue)
+                byLeader[partition.leader, default: .init()].partitions.append(entry)
+            }
+            for (leader, var entry) in byLeader {
+                entry.name = topic.name
+                requests[leader, default: empty].topics.append(entry)
+            }
+        }
+        let responses = await concurrently(Array(requests)) { pair throws(ClientError) in
+            try await admin.send(pair.value, to: .node(BrokerID(pair.key)), within: brokerTimeout)
+        }
+        var found = PartitionValues(of: topics)
+        for topic in responses.flatMap({ $0.result.success?.message.topics ?? [] }) {
+            for entry in topic.partitions where entry.errorCode == .none {
+                found[topic.name, entry.partitionIndex] = entry.offset
+            }
+        }
+        return found
+    }
+}
+
+/// The timeout of a request that the console sends to every broker, so that one failed broker delays it only briefly.
+package let brokerTimeout = Duration.seconds(3)
+
+/// Runs `operation` concurrently for each input, and returns the outcomes in input order.
+package func concurrently<Input: Sendable, Output: Sendable>(
+    _ inputs: [Input], _ operation: @escaping @Sendable (Input) async throws(ClientError) -> Output
+) async -> [(input: Input, result: Result<Output, ClientError>)] {
+    await withTaskGroup(of: (Int, Result<Output, ClientError>).self) { group in
+        for (index, input) in inputs.enumerated() {
+            group.addTask {
+                do throws(ClientError) {
+                    return (index, .success(try await operation(input)))
+                } catch {
+                    return (index, .failure(error))
+                }
+            }
+        }
+        var results: [(Int, Result<Output, ClientError>)] = []
+        for await result in group { results.append(result) }
+        return results.sorted { $0.0 < $1.0 }.map { (inputs[$0], $1) }
+    }
+}

@@ -1,0 +1,40 @@
+internal import ClientCore
+internal import ClientRuntime
+internal import Model
+internal import Wire
+internal import WireMessages
+
+/// The sizes of the replicas on each broker, in bytes.
+package struct ReplicaSizes: Sendable {
+    /// The size of each partition on its leader.
+    package private(set) var ofLeaders: PartitionValues
+    /// The total size of the replicas on each broker that responded.
+    package private(set) var ofBrokers: [Int32: Int64] = [:]
+
+    /// Describes the log directories of all brokers. All sizes are unknown if the user may not describe the cluster.
+    static func load(_ topology: Topology, using admin: Admin) async -> ReplicaSizes {
+        var sizes = ReplicaSizes(ofLeaders: PartitionValues(of: topology.topics))
+        guard topology.allowsOnCluster(.describe) else { return sizes }
+        let responses = await concurrently(topology.upBrokers) { broker throws(ClientError) in
+            var request = DescribeLogDirsRequest()
+            request.topics = nil
+            return try await admin.send(request, to: .node(broker), within: brokerTimeout).message
+        }
+        for case (let broker, .success(let response)) in responses {
+            var total: Int64 = 0
+            for topic in response.results.flatMap(\.topics) {
+                let partitions = topology[topic.name]?.partitions ?? []
+                for replica in topic.partitions {
+                    total = total.addingSaturating(max(0, replica.partitionSize))
+                    let number = Int(replica.partitionIndex)
+                    guard !replica.isFutureKey, partitions.indices.contains(number),
+                        partitions[number].leader == broker.rawValue
+                    else { continue }
+                    sizes.ofLeaders[topic.name, replica.partitionIndex] = replica.partitionSize
+                }
+            }
+            sizes.ofBrokers[broker.rawValue] = total
+        }
+        return sizes
+    }
+}

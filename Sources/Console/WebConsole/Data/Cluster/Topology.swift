@@ -1,0 +1,232 @@
+package import ClientRuntime
+package import Model
+internal import Platform
+internal import TextFormats
+internal import Wire
+internal import WireMessages
+
+/// The brokers of a cluster, and the partitions of the topics that one user may describe.
+package struct Topology: Sendable {
+    package struct Partition: Hashable, Sendable {
+        /// The leader's ID, or -1 if the partition has none.
+        package let leader: Int32
+        package let leaderEpoch: Int32
+        package let replicas: [Int32]
+        package let isr: [Int32]
+
+        package var isUnderReplicated: Bool { isr.count < replicas.count }
+    }
+
+    package struct Topic: Hashable, Sendable {
+        package let name: Identifier
+        package let id: TopicID
+        package let isInternal: Bool
+        /// The partitions, indexed by partition number.
+        package let partitions: [Partition]
+    }
+
+    package struct Broker: Hashable, Sendable {
+        package let id: Int32
+        /// The advertised address, or nil if the cluster names the broker only as a replica.
+        package var address: ServerAddress?
+        package var rack: Identifier?
+        package var isUp = false
+        package var leaderCount = 0
+        package var replicaCount = 0
+        package var outOfSyncCount = 0
+    }
+
+    package let time: Timestamp
+    package let clusterID: String
+    /// The brokers, including fenced ones, sorted by ID.
+    package let brokers: [Broker]
+    /// The topics, sorted by name.
+    package let topics: [Topic]
+    /// A string that changes when `topics` changes. Only versions from the same process are comparable.
+    package let version: String
+    private let topicIndexes: [Identifier: Int]
+    /// The user's operations on the cluster resource, as a bit for each `AclOperation` (KIP-430).
+    private let clusterOperations: Int32
+    /// The health report of the broker that supplied the metadata, or nil if that broker runs Apache Kafka.
+    let source: (report: BrokerHealthReport, receivedAt: Instant)?
+
+    package subscript(name: Identifier) -> Topic? { topicIndexes[name].map { topics[$0] } }
+
+    package subscript(partition: TopicPartition) -> Partition? {
+        guard let all = self[partition.topic]?.partitions,
+            all.indices.contains(Int(partition.partition))
+        else { return nil }
+        return all[Int(partition.partition)]
+    }
+
+    package var upBrokers: [BrokerID] { brokers.filter(\.isUp).map { BrokerID($0.id) } }
+
+    package var partitionCount: Int { topics.reduce(0) { $0 + $1.partitions.count } }
+
+    /// Returns true if the user's ACLs allow `operation` on the cluster resource.
+    package func allowsOnCluster(_ operation: AclOperation) -> Bool {
+        clusterOperations & (1 << Int32(operation.rawValue)) != 0
+    }
+}
+
+extension Topology {
+    /// Loads the topology with one DescribeCluster and one Metadata request.
+    static func load(_ admin: Admin) async throws(ClientError) -> Topology {
+        let cluster = try await describeCluster(admin)
+        try cluster.errorCode.throwIfFailure(cluster.errorMessage)
+        var request = MetadataRequest()
+        request.topics = nil
+        request.allowAutoTopicCreation = false
+        let metadata = try await admin.send(request).message
+        try metadata.errorCode.throwIfFailure()
+        let topics = metadata.topics.compactMap(Topic.init).sorted { $0.name < $1.name }
+        var indexes = [Identifier: Int](minimumCapacity: topics.count)
+        for (index, topic) in topics.enumerated() { indexes[topic.name] = index }
+        return Topology(
+            time: SystemClock.wall(), clusterID: cluster.clusterID,
+            brokers: brokers(of: cluster, metadata, topics), topics: topics,
+            version: String(UInt(bitPattern: topics.hashValue), radix: 36), topicIndexes: indexes,
+            clusterOperations: cluster.clusterAuthorizedOperations,
+            source: BrokerHealthReport(in: cluster.unknownTaggedFields).map {
+                ($0, SystemClock.monotonic())
+            })
+    }
+
+    /// Returns the topology in which the brokers `failed` neither lead a partition nor are in an ISR. An active
+    /// controller would make this change itself, and would also elect new leaders.
+    func removingFromService(_ failed: Set<Int32>) -> Topology {
+        guard !failed.isEmpty else { return self }
+        let topics = topics.map { topic in
+            let partitions = topic.partitions.map { partition in
+                Partition(
+                    leader: failed.contains(partition.leader) ? -1 : partition.leader,
+                    leaderEpoch: partition.leaderEpoch, replicas: partition.replicas,
+                    isr: partition.isr.filter { !failed.contains($0) })
+            }
+            return Topic(
+                name: topic.name, id: topic.id, isInternal: topic.isInternal, partitions: partitions
+            )
+        }
+        let brokers = brokers.map { broker in
+            guard failed.contains(broker.id) else { return broker }
+            var broker = broker
+            (broker.leaderCount, broker.outOfSyncCount) = (0, broker.replicaCount)
+            return broker
+        }
+        return Topology(
+            time: time, clusterID: clusterID, brokers: brokers, topics: topics,
+            version: version + failed.sorted().map { "-\($0)" }.joined(),
+            topicIndexes: topicIndexes,
+            clusterOperations: clusterOperations, source: source)
+    }
+
+    private static func describeCluster(
+        _ admin: Admin
+    ) async throws(ClientError) -> DescribeClusterResponse {
+        var request = DescribeClusterRequest()
+        request.includeClusterAuthorizedOperations = true
+        request.includeFencedBrokers = true
+        request.unknownTaggedFields = [BrokerHealthReport.requestField]
+        do {
+            return try await admin.send(request, versions: 2...2).message
+        } catch .unsupportedVersion {
+            // Kafka lists fenced brokers only since 4.0 (KIP-1073).
+            request.includeFencedBrokers = false
+            return try await admin.send(request).message
+        }
+    }
+
+    /// The Metadata response decides which brokers are up, because only it is consistent with the partitions.
+    private static func brokers(
+        of cluster: DescribeClusterResponse, _ metadata: MetadataResponse, _ topics: [Topic]
+    ) -> [Broker] {
+        var brokers: [Int32: Broker] = [:]
+        for node in cluster.brokers {
+            brokers[node.brokerID] = Broker(
+                id: node.brokerID,
+                address: ServerAddress(host: node.host, port: UInt16(clamping: node.port)),
+                rack: node.rack)
+        }
+        for node in metadata.brokers {
+            brokers[node.nodeID] = Broker(
+                id: node.nodeID,
+                address: ServerAddress(host: node.host, port: UInt16(clamping: node.port)),
+                rack: node.rack, isUp: true)
+        }
+        for topic in topics {
+            for partition in topic.partitions {
+                for id in partition.replicas {
+                    brokers[id, default: Broker(id: id)].count(partition)
+                }
+            }
+        }
+        return brokers.values.sorted { $0.id < $1.id }
+    }
+
+    /// Returns `topics` as the JSON array of `GET /api/cluster`.
+    package var topicsJSON: String {
+        var writer = JSONWriter()
+        func write(_ ids: [Int32]) {
+            writer.beginArray()
+            for id in ids { writer.integer(id) }
+            writer.endArray()
+        }
+        writer.beginArray()
+        for topic in topics {
+            writer.beginObject()
+            writer.name("name")
+            writer.string(topic.name.text)
+            writer.name("internal")
+            writer.bool(topic.isInternal)
+            writer.name("partitions")
+            writer.beginArray()
+            for partition in topic.partitions {
+                writer.beginArray()
+                writer.integer(partition.leader)
+                writer.integer(partition.leaderEpoch)
+                write(partition.replicas)
+                write(partition.isr)
+                writer.endArray()
+            }
+            writer.endArray()
+            writer.endObject()
+        }
+        writer.endArray()
+        return writer.text
+    }
+
+    /// The numbers of under-replicated partitions and of partitions without a leader.
+    package var problemCounts: (underReplicated: Int, offline: Int) {
+        topics.map(\.problemCounts).reduce((0, 0)) { ($0.0 + $1.0, $0.1 + $1.1) }
+    }
+}
+
+extension Topology.Topic {
+    /// Returns nil for a topic that the broker could not describe completely.
+    fileprivate init?(_ topic: MetadataResponse.MetadataResponseTopic) {
+        let sorted = topic.partitions.sorted { $0.partitionIndex < $1.partitionIndex }
+        guard let name = topic.name, topic.errorCode == .none,
+            sorted.enumerated().allSatisfy({ $0 == $1.partitionIndex })
+        else { return nil }
+        self.init(
+            name: name, id: TopicID(topic.topicID), isInternal: topic.isInternal,
+            partitions: sorted.map {
+                Topology.Partition(
+                    leader: $0.leaderID, leaderEpoch: $0.leaderEpoch, replicas: $0.replicaNodes,
+                    isr: $0.isrNodes)
+            })
+    }
+
+    /// The numbers of under-replicated partitions and of partitions without a leader.
+    package var problemCounts: (underReplicated: Int, offline: Int) {
+        (partitions.count(where: \.isUnderReplicated), partitions.count { $0.leader < 0 })
+    }
+}
+
+extension Topology.Broker {
+    fileprivate mutating func count(_ partition: Topology.Partition) {
+        replicaCount += 1
+        if partition.leader == id { leaderCount += 1 }
+        if !partition.isr.contains(id) { outOfSyncCount += 1 }
+    }
+}

@@ -1,0 +1,105 @@
+package import ClientRuntime
+package import Model
+
+/// One identity's connections to the cluster, and the data that was loaded through them.
+///
+/// Nothing is shared between views, so the brokers' authorizer decides on every value that a user sees (decision 0122).
+/// A broker handles the requests of one connection in order, so slow and frequent requests use separate clients.
+package final class ClusterView: Sendable {
+    package let configuration: ClientConfiguration
+    package let runtime: ClientRuntime
+    /// The client for the user's own operations.
+    package let admin: Admin
+    /// The client for offsets and records. Brokers handle its requests without a controller.
+    package let reader: Admin
+    package let topology: Cached<Topology>
+    package let quorum: Cached<QuorumDescription>
+    package let groups: Cached<[ListedGroup]>
+    /// The `min.insync.replicas` of each under-replicated topic whose configuration the user may describe.
+    package let minInSync: Cached<[Identifier: Int]>
+    package let sampler: UsageSampler
+    /// The changes that this view has observed. It stays empty in a console that a node serves.
+    package let changes = ChangeDetector()
+    package let deletedTopics: DeletedTopics
+    private let clients: [Admin]
+    private let monitor: BrokerMonitor
+
+    /// - Parameter lastModified: Returns the time of the latest metadata change on the node that serves the console.
+    ///   Nil if there is no such node.
+    package init(
+        _ configuration: ClientConfiguration, runtime: ClientRuntime,
+        lastModified: (@Sendable () async -> Instant)?
+    ) {
+        func client(timeout: Duration) -> Admin {
+            var limited = configuration
+            (limited.operationTimeout, limited.requestTimeout) = (timeout, timeout)
+            limited.connectTimeout = min(timeout, limited.connectTimeout)
+            return Admin(limited, runtime: runtime)
+        }
+        (self.configuration, self.runtime) = (configuration, runtime)
+        monitor = BrokerMonitor(configuration, runtime: runtime)
+        admin = client(timeout: .seconds(15))
+        reader = client(timeout: brokerTimeout)
+        deletedTopics = DeletedTopics(reader)
+        let metadata = client(timeout: .seconds(5))
+        let (forwarded, background) = (client(timeout: brokerTimeout), client(timeout: .seconds(5)))
+        clients = [admin, reader, metadata, forwarded, background]
+        let (changes, reader) = (lastModified == nil ? changes : nil, reader)
+        let watcher = lastModified.map(ChangeWatcher.init)
+        let isCurrent: @Sendable (Topology, Instant) async -> Bool = {
+            await watcher?.isCurrent($0, loaded: $1) == true
+        }
+        let topology = Cached(maxAge: .milliseconds(500), isCurrent: isCurrent) {
+            () throws(ClientError) in
+            let topology = try await Topology.load(metadata)
+            await changes?.observe(topology)
+            return topology
+        }
+        self.topology = topology
+        quorum = Cached(maxAge: .milliseconds(500)) { () throws(ClientError) in
+            let quorum = try await forwarded.describeQuorum()
+            await changes?.observe(quorum)
+            return quorum
+        }
+        groups = Cached(maxAge: .seconds(1)) { () throws(ClientError) in
+            try await ListedGroup.load(try await topology.value(), using: reader)
+        }
+        minInSync = Cached(maxAge: .seconds(2)) { () throws(ClientError) in
+            let topics = try await topology.value().topics.filter {
+                $0.problemCounts.underReplicated > 0
+            }
+            return try await reader.topicConfig("min.insync.replicas", of: topics.map(\.name))
+                .compactMapValues { Int($0) }
+        }
+        sampler = UsageSampler(
+            background, ages: RecordAges(reader), topology: topology, groups: groups)
+    }
+
+    /// Returns the topology to show, and the observed state of its brokers.
+    ///
+    /// While the metadata is stale, no controller corrects it. The brokers that do not respond are then removed from
+    /// the leaders and ISRs, so that no page shows their replicas as healthy.
+    package func observedTopology() async throws(ClientError) -> (
+        topology: Topology, brokers: BrokerObservations
+    ) {
+        let topology = try await topology.value()
+        let brokers = await monitor.observe(topology)
+        return (
+            brokers.isMetadataStale ? topology.removingFromService(brokers.unreachable) : topology,
+            brokers
+        )
+    }
+
+    /// Discards the cached topics and groups, after the user has changed them.
+    package func invalidate() async {
+        await topology.invalidate()
+        await groups.invalidate()
+    }
+
+    /// Stops sampling and closes all connections.
+    package func close() async {
+        await sampler.close()
+        await monitor.close()
+        for client in clients { await client.close() }
+    }
+}

@@ -1,0 +1,103 @@
+internal import Bytes
+internal import InternalRecords
+internal import Model
+internal import Records
+internal import SchemaFormats
+internal import TextFormats
+
+/// The way in which the record browser interprets a key or a value.
+package enum DataDecoder: Sendable {
+    /// Decodes the records of Kafka's internal topics, and data that starts with the ID of a registered schema.
+    case automatic
+    /// Leaves the bytes as they are.
+    case raw
+    /// A signed big-endian integer of 1, 2, 4 or 8 bytes, as Kafka's `IntegerSerializer` and its siblings write it.
+    case integer
+    /// A big-endian IEEE 754 number of 4 or 8 bytes, as `FloatSerializer` and `DoubleSerializer` write it.
+    case float
+    /// A UUID in its binary form of 16 bytes.
+    case uuid
+
+    /// Decodes data that has a fixed size. Returns nil for `automatic` and `raw`.
+    func decodeFixedSize(_ data: SharedBytes) -> DecodedData? {
+        func bits() -> UInt64 { data.array.reduce(0) { $0 << 8 | UInt64($1) } }
+        func number(_ text: String) -> DecodedData {
+            // JSON has no numbers for NaN and the infinities.
+            .withoutSchema(JSONNumber(text: text)?.text ?? JSONValue.string(text).text())
+        }
+        func wrongSize(_ expected: String) -> DecodedData {
+            .failure("The data has \(data.count) bytes, but \(expected).")
+        }
+        switch (self, data.count) {
+        case (.automatic, _), (.raw, _): return nil
+        case (.integer, 1), (.integer, 2), (.integer, 4), (.integer, 8):
+            let unusedBits = 64 - 8 * data.count
+            return number(String(Int64(bitPattern: bits() << unusedBits) >> unusedBits))
+        case (.integer, _): return wrongSize("an integer has 1, 2, 4 or 8 bytes")
+        case (.float, 4): return number(Float(bitPattern: UInt32(bits())).javaText)
+        case (.float, 8): return number(Double(bitPattern: bits()).javaText)
+        case (.float, _): return wrongSize("a floating-point number has 4 or 8 bytes")
+        case (.uuid, 16):
+            return .withoutSchema(JSONValue.string(SchemaIdentifier.uuidText(data.array)).text())
+        case (.uuid, _): return wrongSize("a UUID has 16 bytes")
+        }
+    }
+}
+
+/// Decodes the keys and values of one topic with the decoders that a query selects.
+struct RecordDecoding: Sendable {
+    /// The limit on a record of an internal topic. Its JSON form is several times as large.
+    private static let internalRecordBytesMax = 1 << 20
+
+    let topic: Identifier
+    let query: RecordQuery
+    /// The decoding with registered schemas, or nil if no registry is configured.
+    let schemas: SchemaDecoding?
+
+    /// False if `decode` returns nil for every record.
+    var isNeeded: Bool {
+        [query.keyDecoder, query.valueDecoder].contains {
+            $0 == .automatic ? schemas != nil || internalTopic != nil : $0 != .raw
+        }
+    }
+
+    private var internalTopic: CoordinatorRecord.InternalTopic? {
+        switch topic.text {
+        case "__consumer_offsets": .groups
+        case "__transaction_state": .transactions
+        case "__share_group_state": .shares
+        default: nil
+        }
+    }
+
+    /// Returns nil if the key or value is null, or if it is shown without decoding.
+    @ScanActor func decode(_ record: Record, isKey: Bool) async -> DecodedData? {
+        guard let data = isKey ? record.key : record.value else { return nil }
+        let decoder = isKey ? query.keyDecoder : query.valueDecoder
+        guard decoder == .automatic else { return decoder.decodeFixedSize(data) }
+        if let internalTopic { return Self.decode(record, of: internalTopic, isKey: isKey) }
+        return await schemas?(data, isKey, record.headers)
+    }
+
+    private static func decode(
+        _ record: Record, of topic: CoordinatorRecord.InternalTopic, isKey: Bool
+    ) -> DecodedData {
+        guard let key = record.key else {
+            return .failure("The record has no key, so its type is unknown.")
+        }
+        let value = isKey ? nil : record.value
+        guard key.count + (value?.count ?? 0) <= internalRecordBytesMax else {
+            return .failure("The data is too large to decode. The limit is 1 MiB.")
+        }
+        do {
+            let decoded = try CoordinatorRecord(
+                topic, key: key, value: value, decodesMemberMetadata: true)
+            return .withoutSchema(decoded.value?.json ?? decoded.key)
+        } catch {
+            switch error {
+            case .unknownType(let type): return .failure("The record type \(type) is unknown.")
+            case .unreadable(let cause): return .failure("The record is malformed: \(cause).")
+            }
+        }
+    }
+}

@@ -1,0 +1,103 @@
+package import Bytes
+package import ClientRuntime
+package import Model
+package import Records
+
+/// The parameters of one bounded read of a topic.
+package struct RecordQuery: Sendable {
+    package enum Start: Sendable {
+        /// The last `limit` records, or the last matches among recent records.
+        case newest
+        case earliest
+        case end
+        case offset(Int64)
+        case time(Timestamp)
+        /// The position of each selected partition, as in `RecordPage.cursor`.
+        case cursor([Int64?])
+    }
+
+    /// The partition to read, or nil for all partitions.
+    package var partition: Int32?
+    package var start = Start.newest
+    package var isolation = IsolationLevel.readUncommitted
+    /// The patterns that must all occur. A header is searched as `name=value`.
+    package var key, header, value: BytePattern?
+    /// The conditions on the fields of the decoded key, the decoded value and the headers.
+    package var filter: FieldFilter?
+    package var keyDecoder = DataDecoder.automatic
+    package var valueDecoder = DataDecoder.automatic
+    /// The maximum number of records to return.
+    package var limit = 50
+    /// The read ends once the returned records have this many bytes. Their decoded forms may have twice as many.
+    package var returnedBytesMax = 8 << 20
+    /// The read ends once it has scanned this many decompressed or decoded bytes.
+    package var scannedBytesMax = 16 << 20
+    package var timeLimit = Duration.seconds(2)
+
+    package init() {}
+
+    var isSearch: Bool { key != nil || header != nil || value != nil || filter != nil }
+}
+
+/// The result of decoding a key or value.
+package enum DecodedData: Sendable {
+    /// The value as compact JSON, and the ID and type of its schema. A schema that a GUID identifies has no ID.
+    case json(String, schemaID: Int32?, schemaType: String, name: String?)
+    /// The compact JSON of a number, a UUID or a record of an internal topic.
+    case withoutSchema(String)
+    /// The reason why the data could not be decoded.
+    case failure(String)
+
+    /// The decoded value, or nil if decoding failed.
+    package var json: String? {
+        switch self {
+        case .json(let text, _, _, _), .withoutSchema(let text): text
+        case .failure: nil
+        }
+    }
+
+    var size: Int {
+        switch self {
+        case .json(let text, _, _, let name): text.utf8.count + (name?.utf8.count ?? 0)
+        case .withoutSchema(let text), .failure(let text): text.utf8.count
+        }
+    }
+}
+
+/// A function that decodes a key or value. It returns nil if the data does not name a schema.
+package typealias SchemaDecoding =
+    @Sendable (_ data: SharedBytes, _ isKey: Bool, _ headers: [RecordHeader]) async -> DecodedData?
+
+/// A record that matched a query.
+package struct FoundRecord: Sendable {
+    package let partition: Int32
+    package var record: Record
+    package var decodedKey: DecodedData?
+    package var decodedValue: DecodedData?
+
+    /// The size in bytes of the key, the value, the headers and the decoded forms.
+    package var size: Int {
+        (record.key?.count ?? 0) + (record.value?.count ?? 0) + record.headerBytes.count
+            + decodedSize
+    }
+
+    var decodedSize: Int { (decodedKey?.size ?? 0) + (decodedValue?.size ?? 0) }
+
+    /// The approximate memory in bytes that the record occupies, which is considerable even if it is empty.
+    var memorySize: Int { size + MemoryLayout<Self>.stride }
+}
+
+/// The result of one bounded read.
+package struct RecordPage: Sendable {
+    /// The matching records. Those of one partition are in offset order, and partitions are merged by timestamp.
+    package var records: [FoundRecord] = []
+    /// The next offset of each selected partition, or nil if it is unknown because the leader is unavailable.
+    package var cursor: [Int64?] = []
+    /// The number of offsets between the cursor and the ends of the partitions that could be read.
+    package var remaining: Int64 = 0
+    package var scannedCount = 0
+    package var scannedBytes = 0
+    package var warnings: [String] = []
+
+    package init() {}
+}

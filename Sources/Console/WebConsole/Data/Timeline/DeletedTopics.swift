@@ -1,0 +1,47 @@
+package import ClientRuntime
+package import Model
+internal import Platform
+package import Telemetry
+internal import Wire
+internal import WireMessages
+
+/// Determines which deleted topics one user may know of.
+///
+/// A Metadata request for a missing topic fails with an authorization error if the user may not describe it. The
+/// results are cached, because the broker logs each denial.
+package actor DeletedTopics {
+    private static let namesMax = 1_000
+    private static let maxAge = Duration.minutes(1)
+
+    private let admin: Admin
+    private var isDescribable: [Identifier: Bool] = [:]
+    private var expiry = Instant.zero
+
+    init(_ admin: Admin) { self.admin = admin }
+
+    /// Returns the most recently deleted topics in `log` that the user may describe.
+    package func describable(in log: ClusterChangeLog) async throws(ClientError) -> Set<Identifier>
+    {
+        if SystemClock.monotonic() >= expiry {
+            (isDescribable, expiry) = ([:], SystemClock.monotonic() + Self.maxAge)
+        }
+        let names = Set(log.changes.flatMap(\.deletedTopics).suffix(Self.namesMax))
+        let unknown = names.filter { isDescribable[$0] == nil }
+        if !unknown.isEmpty {
+            var request = MetadataRequest()
+            request.allowAutoTopicCreation = false
+            request.topics = unknown.map { name in
+                var topic = MetadataRequest.MetadataRequestTopic()
+                topic.name = name
+                return topic
+            }
+            // Earlier versions would create the topics.
+            let versions = 4...MetadataRequest.validVersions.upperBound
+            for topic in try await admin.send(request, versions: versions).message.topics {
+                isDescribable[topic.name ?? ""] = [.none, .unknownTopicOrPartition].contains(
+                    topic.errorCode)
+            }
+        }
+        return names.filter { isDescribable[$0] == true }
+    }
+}

@@ -1,0 +1,148 @@
+internal import ClientRuntime
+internal import InternalRecords
+package import Model
+internal import Platform
+
+/// The rate at which records are appended to a topic, to a broker's partitions, or to the whole cluster.
+package struct Throughput: Hashable, Sendable {
+    package var recordsPerSecond = 0.0
+    /// The growth of the leaders' logs, or nil if the user may not describe log directories.
+    package var bytesPerSecond: Double?
+}
+
+/// The offsets, sizes, throughput and consumer lag of a cluster at one time.
+package struct UsageSample: Sendable {
+    /// The maximum number of record look-ups for one group in one sample, and the time limit for all groups.
+    private static let fetchesPerGroup = 8
+    private static let lookUpTime = Duration.milliseconds(250)
+    /// The average rate of record look-ups. The offsets of running consumers move, so the cache cannot serve them.
+    private static let fetchesPerSecond: Int64 = 20
+    private static let firstSampleFetches = 100
+
+    package let time: Timestamp
+    private let instant: Instant
+    package let starts: PartitionValues
+    package let ends: PartitionValues
+    package let sizes: ReplicaSizes
+    package private(set) var groups: [Identifier: GroupSample]
+    /// The IDs of the groups that have committed an offset for each topic, sorted.
+    package private(set) var readers: [Identifier: [Identifier]] = [:]
+    /// The throughput of each topic since the previous sample.
+    package private(set) var throughput: [Identifier: Throughput] = [:]
+    /// The records per second that were appended to the partitions that each broker leads.
+    package private(set) var brokerRates: [Int32: Double] = [:]
+    /// The recent rebalances of all groups, newest first.
+    private(set) var rebalances: [(group: Identifier, rebalance: GroupHistory.Rebalance)] = []
+    /// The index of the group with which the next sample starts its look-ups, so that every group gets a turn.
+    private var nextLookUp = 0
+
+    static func load(
+        _ topology: Topology, _ listed: [ListedGroup], after previous: UsageSample?,
+        using admin: Admin, _ ages: RecordAges
+    ) async -> UsageSample {
+        // The end offsets are read after the committed offsets, so that no lag is negative.
+        let groups = await GroupSample.load(listed, using: admin)
+        let starts = await PartitionValues.offsets(.earliest, of: topology.topics, using: admin)
+        let ends = await PartitionValues.offsets(.latest, of: topology.topics, using: admin)
+        var sample = UsageSample(
+            time: SystemClock.wall(), instant: SystemClock.monotonic(), starts: starts, ends: ends,
+            sizes: await ReplicaSizes.load(topology, using: admin), groups: groups)
+        sample.rebalances = groups.flatMap { id, group in group.rebalances.map { (id, $0) } }
+        sample.rebalances.sort { $0.rebalance.beganMs > $1.rebalance.beganMs }
+        if let previous { sample.addThroughput(since: previous, topology) }
+        await sample.addLag(of: listed.map(\.listing.id), after: previous, topology, ages)
+        return sample
+    }
+
+    /// The number of partitions and committed offsets that the sample covers.
+    func entryCount(_ topology: Topology) -> Int {
+        groups.values.reduce(topology.partitionCount) { $0 + 1 + $1.committed.count }
+    }
+
+    private mutating func addThroughput(since previous: UsageSample, _ topology: Topology) {
+        let seconds = Double(max(1, (instant - previous.instant).inMilliseconds)) / 1000
+        for topic in topology.topics {
+            guard let records = ends.increase(of: topic.name, since: previous.ends) else {
+                continue
+            }
+            let bytes = sizes.ofLeaders.increase(of: topic.name, since: previous.sizes.ofLeaders)
+            throughput[topic.name] = Throughput(
+                recordsPerSecond: Double(records) / seconds,
+                bytesPerSecond: bytes.map { Double($0) / seconds })
+            guard records > 0 else { continue }
+            for (number, partition) in topic.partitions.enumerated() {
+                guard let new = ends[topic.name, Int32(number)],
+                    let old = previous.ends[topic.name, Int32(number)]
+                else { continue }
+                brokerRates[partition.leader, default: 0] += Double(max(0, new - old)) / seconds
+            }
+        }
+    }
+
+    private mutating func addLag(
+        of ids: [Identifier], after previous: UsageSample?, _ topology: Topology, _ ages: RecordAges
+    ) async {
+        for id in ids {
+            let topics = Set(groups[id]?.committed.map(\.partition.topic) ?? []).sorted()
+            groups[id]?.topics = topics
+            for topic in topics { readers[topic, default: []].append(id) }
+        }
+        let deadline = SystemClock.monotonic() + Self.lookUpTime
+        let first = previous?.nextLookUp ?? 0
+        let budget =
+            previous.map {
+                Int((instant - $0.instant).inMilliseconds * Self.fetchesPerSecond / 1000)
+            }
+            ?? Self.firstSampleFetches
+        let share = min(max(1, budget / max(1, ids.count)), Self.fetchesPerGroup)
+        let lastFetch = await ages.fetchCount + budget
+        for step in ids.indices {
+            let index = (first + step) % ids.count
+            guard var group = groups[ids[index]] else { continue }
+            let lag = GroupLag(group.committed, starts: starts, ends: ends)
+            group.lag = group.lag ?? lag.total
+            group.isLagComplete =
+                group.lag != nil
+                && group.committed.allSatisfy {
+                    ends[$0.partition] != nil || topology[$0.partition.topic] == nil
+                }
+            let hasTurn = await ages.fetchCount < lastFetch && SystemClock.monotonic() < deadline
+            if hasTurn { nextLookUp = index + 1 }
+            if group.lag == 0 {
+                group.lagSeconds = 0
+            } else {
+                let found = await ages.ages(
+                    at: lag.behind, in: topology, fetchesMax: hasTurn ? share : 0, until: deadline)
+                let carried = hasTurn ? nil : previous?.groups[ids[index]]?.lagSeconds
+                group.lagSeconds = found.values.max() ?? carried
+            }
+            groups[ids[index]] = group
+        }
+    }
+}
+
+/// The lag of one group in records.
+package struct GroupLag: Sendable {
+    /// The lag in each partition whose end offset is known.
+    package private(set) var byPartition: [TopicPartition: Int64] = [:]
+    /// The first unconsumed offset of each lagging partition, in descending order of lag.
+    package private(set) var behind: [(partition: TopicPartition, offset: Int64)] = []
+    /// The sum of `byPartition`, or nil if that is empty.
+    package private(set) var total: Int64?
+
+    package init(
+        _ committed: [(partition: TopicPartition, offset: Int64)], starts: PartitionValues,
+        ends: PartitionValues
+    ) {
+        var lagging: [(lag: Int64, partition: TopicPartition, offset: Int64)] = []
+        for (partition, offset) in committed where offset >= 0 {
+            guard let end = ends[partition] else { continue }
+            let lag = max(0, end - offset)
+            byPartition[partition] = lag
+            total = (total ?? 0).addingSaturating(lag)
+            // Retention may have deleted the record at the committed offset.
+            if lag > 0 { lagging.append((lag, partition, max(offset, starts[partition] ?? 0))) }
+        }
+        behind = lagging.sorted { $0.lag > $1.lag }.map { ($0.partition, $0.offset) }
+    }
+}

@@ -1,0 +1,83 @@
+internal import ClientRuntime
+internal import Model
+internal import Platform
+
+/// Takes `UsageSample`s in the background, from the first request for one until an hour after the last.
+///
+/// The interval grows with the size of the cluster, so that sampling takes a roughly constant share of a processor.
+package actor UsageSampler {
+    private static let intervalMin = Duration.seconds(2)
+    private static let intervalPerEntry = Duration.milliseconds(1)
+    /// The minimum interval while no page is open, and the time after which a page counts as closed.
+    private static let idleInterval = Duration.seconds(20)
+    /// How long a request waits for a sample if there is no recent one.
+    private static let waitMax = Duration.milliseconds(600)
+
+    private let admin: Admin
+    private let topology: Cached<Topology>
+    private let groups: Cached<[ListedGroup]>
+    package nonisolated let ages: RecordAges
+    private var latest: UsageSample?
+    private var history = UsageHistory()
+    private var lastRequest = Instant.zero
+    private var task: Task<Void, Never>?
+    private var isClosed = false
+
+    init(
+        _ admin: Admin, ages: RecordAges, topology: Cached<Topology>, groups: Cached<[ListedGroup]>
+    ) {
+        (self.admin, self.topology, self.groups) = (admin, topology, groups)
+        self.ages = ages
+    }
+
+    /// Returns the latest sample and the history, and starts sampling. The sample is nil if the first one is not ready.
+    package func usage(waits: Bool = true) async -> (sample: UsageSample?, history: UsageHistory) {
+        let start = SystemClock.monotonic()
+        lastRequest = start
+        if task == nil, !isClosed { task = Task(priority: .utility) { await run() } }
+        while waits, latest == nil, SystemClock.monotonic() - start < Self.waitMax {
+            do { try await Task.sleep(for: .milliseconds(10)) } catch { break }
+        }
+        return (latest, history)
+    }
+
+    func close() {
+        isClosed = true
+        task?.cancel()
+    }
+
+    private func run() async {
+        while SystemClock.monotonic() - lastRequest < UsageHistory.span {
+            let interval = await takeSample()
+            let finished = SystemClock.monotonic()
+            do {
+                try await Task.sleep(for: interval)
+                while SystemClock.monotonic() - lastRequest > Self.idleInterval,
+                    SystemClock.monotonic() - finished < Self.idleInterval
+                {
+                    try await Task.sleep(for: Self.intervalMin)
+                }
+            } catch {
+                break
+            }
+        }
+        (task, latest, history) = (nil, nil, UsageHistory())
+    }
+
+    /// Takes a sample and returns the time until the next one is due.
+    private func takeSample() async -> Duration {
+        do {
+            // A broker that has just failed delays the list of groups. The later topology omits that broker.
+            let listed = try await groups.value()
+            let topology = try await topology.value()
+            let sample = await UsageSample.load(topology, listed, after: latest, using: admin, ages)
+            latest = sample
+            history.append(sample)
+            return Self.intervalMin + Self.intervalPerEntry * sample.entryCount(topology)
+        } catch {
+            // The routes load the same topology and groups, and report the error. Old values would be misleading.
+            latest = nil
+            return Self.intervalMin
+        }
+    }
+}

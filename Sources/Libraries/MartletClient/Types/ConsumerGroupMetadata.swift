@@ -1,7 +1,0 @@
-internal import Client
-
-/// The identity of a consumer in its group. A transaction that commits offsets includes it, so that the broker can
-/// reject the offsets of a consumer that has lost its partitions (KIP-447).
-public struct ConsumerGroupMetadata: Hashable, Sendable {
-    let base: ClientCore.ConsumerGroupMetadata
-}

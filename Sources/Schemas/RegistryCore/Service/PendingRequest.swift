@@ -1,0 +1,68 @@
+internal import Bytes
+internal import HTTP
+internal import Model
+internal import Ports
+internal import Synchronization
+
+/// A request that has not been responded to yet. It is confined to the service's event loop.
+final class PendingRequest {
+    /// The header that marks a forwarded request, which is not forwarded again. It grants no permissions.
+    static let forwardedHeader = "X-Forward"
+
+    /// A flag that other threads can read.
+    final class Flag: Sendable {
+        let isSet = Atomic(false)
+    }
+
+    let request: RegistryRequest
+    /// Set once the response has been sent. The threads that parse schemas then stop working on the request.
+    let responded = Flag()
+    let deadline: Instant
+    var session: UserSession?
+    /// The client's permissions as far as they are known, or nil if authentication is off.
+    var permissions: TopicPermissions?
+    /// The error to return if the deadline passes. Each step that waits sets it.
+    var timeoutError = RegistryError(
+        .timeout, "The request timed out. Check the brokers, and retry.")
+    private let loop: any EventLoop
+    private var respond: ((_ status: Int, _ body: SharedBytes) -> Void)?
+    private var timer: TimerID?
+
+    init(
+        _ request: RegistryRequest, timeout: Duration, on loop: any EventLoop,
+        respond: @escaping (_ status: Int, _ body: SharedBytes) -> Void
+    ) {
+        (self.request, deadline, self.loop, self.respond) = (
+            request, loop.now + timeout, loop, respond
+        )
+        // The steps time out at the deadline with errors of their own, which are more precise.
+        timer = loop.scheduleTimer(at: deadline + .milliseconds(10)) { [self] in fail(timeoutError)
+        }
+    }
+
+    var isDone: Bool { respond == nil }
+
+    var isForwarded: Bool { request.http.header(Self.forwardedHeader) == "true" }
+
+    /// Sends the response. Later calls have no effect.
+    func finish(status: Int, body: SharedBytes) {
+        if let timer = timer.take() { loop.cancelTimer(timer) }
+        responded.isSet.store(true, ordering: .relaxed)
+        respond.take()?(status, body)
+    }
+
+    func succeed(_ success: RegistryDecision.Success) {
+        finish(status: success.status, body: SharedBytes(utf8: success.body))
+    }
+
+    func fail(_ error: RegistryError) {
+        finish(status: error.code.status, body: SharedBytes(utf8: error.body))
+    }
+}
+
+/// The records that a request needs, as they were decided against one revision of the store.
+struct Change {
+    let records: [EncodedRecord]
+    let success: RegistryDecision.Success
+    let revision: Int
+}

@@ -1,0 +1,210 @@
+internal import Bytes
+internal import ClientRuntime
+internal import HTTP
+internal import Model
+internal import Ports
+internal import Telemetry
+internal import TextFormats
+
+// MARK: - Forwarding
+
+extension RegistryService {
+    private static let retryBackoff = Duration.milliseconds(100)
+    /// The size in bytes up to which the records of a change share a batch, and are thus written atomically.
+    private static let batchBytesMax = 512 << 10
+
+    /// Queues a change if this instance is the writer, and otherwise forwards its request or waits for an election.
+    func route(_ pending: PendingRequest, _ change: Change) {
+        guard !pending.isDone else { return }
+        let election = joinGroup()
+        if election.isWriter {
+            writeQueue.append((pending, change))
+            if writeQueue.count == 1 { writeFirst() }
+            return
+        }
+        pending.timeoutError = RegistryError(
+            .unknownLeader, "Leader not known. \(election.diagnosis)")
+        if pending.isForwarded {
+            pending.fail(pending.timeoutError)
+        } else if let url = election.writerURL {
+            forward(pending, change, to: url)
+        } else {
+            routeLater(pending, change)
+        }
+    }
+
+    private func routeLater(_ pending: PendingRequest, _ change: Change) {
+        loop.scheduleTimer(at: loop.now + Self.retryBackoff) { self.route(pending, change) }
+    }
+
+    /// Sends the request to the writer with the client's credentials. The writer authenticates and authorizes it again.
+    private func forward(_ pending: PendingRequest, _ change: Change, to url: String) {
+        let original = pending.request.http
+        let path = original.segments.map(PercentEncoding.encode)
+        let query = original.query.map {
+            PercentEncoding.encode($0.name) + "=" + PercentEncoding.encode($0.value)
+        }
+        var request = HTTPClientRequest(
+            method: original.method,
+            url: "\(url)/\(path.joined(separator: "/"))?\(query.joined(separator: "&"))",
+            headers: original.headers.filter { $0.name.lowercased() == "authorization" } + [
+                HTTPHeaderField("Content-Type", "application/json"),
+                HTTPHeaderField(PendingRequest.forwardedHeader, "true"),
+            ], body: original.body)
+        // By the end of this timeout, the group has replaced a writer that has stopped responding.
+        request.timeout = configuration.election.sessionTimeout * 3 / 2
+        (request.connectTimeout, request.tls) = (
+            configuration.election.sessionTimeout / 2, configuration.forwardingTLS
+        )
+        let finish = LoopBound(
+            { [self] (result: Result<HTTPClientResponse, HTTPClientError>) in
+                switch result {
+                case .success(let response):
+                    let code =
+                        response.status == 500
+                        ? JSONValue(utf8: response.body)?["error_code"]?.number?.int64 : nil
+                    guard code != Int64(RegistryError.Code.unknownLeader.rawValue) else {
+                        return routeLater(pending, change)
+                    }
+                    pending.finish(status: response.status, body: response.body)
+                case .failure(let error):
+                    pending.timeoutError = RegistryError(
+                        .forwardingFailed,
+                        "Error while forwarding the request to the leader at \(url): \(error). Retry it. If the error "
+                            + "persists, check that instance's host.name and listeners.")
+                    guard error.isRetriable, pending.request.isIdempotent else {
+                        return pending.fail(pending.timeoutError)
+                    }
+                    routeLater(pending, change)
+                }
+            }, on: loop)
+        http.send(request) { result in finish.post { $0(result) } }
+    }
+}
+
+// MARK: - Writing
+
+extension RegistryService {
+    /// Takes the next step for the first change in the queue. Its records are appended only if this instance holds the
+    /// fence and they were decided against the current store.
+    private func writeFirst() {
+        writeQueue.removeFirst(writeQueue.prefix { $0.request.isDone }.count)
+        guard let (pending, change) = writeQueue.first else { return }
+        guard isWriter else { return finishFirst { routeLater(pending, change) } }
+        pending.timeoutError = RegistryError(
+            .timeout,
+            "The write timed out, and may still take effect. Check the brokers, and retry.")
+        let (isHeld, revision) = store.read { (fence.isHeld(in: $0), $0.revision) }
+        guard isHeld else { return claim(for: pending) }
+        guard revision != change.revision else {
+            return append(change.records[...], of: change, for: pending)
+        }
+        decide(pending) { [self] decision, revision in
+            switch decision {
+            case .success(let success): pending.succeed(success)
+            case .failure(let error): pending.fail(error)
+            case .write(let records, let success):
+                writeQueue[0].change = Change(
+                    records: records, success: success, revision: revision)
+            case .needsPermissions: preconditionFailure("decide must load the permissions")
+            }
+            continueWriting()
+        }
+    }
+
+    /// Continues in a later step of the event loop, so that a long queue does not grow the stack.
+    private func continueWriting(after delay: Duration = .zero) {
+        loop.scheduleTimer(at: loop.now + delay) { self.writeFirst() }
+    }
+
+    private func finishFirst(_ completion: () -> Void) {
+        writeQueue.removeFirst()
+        if !writeQueue.isEmpty { continueWriting() }
+        completion()
+    }
+
+    /// Fences all earlier writers, and reads what they have written.
+    private func claim(for pending: PendingRequest) {
+        schemaLog.createsTopic = true
+        schemaLog.catchUp(until: pending.deadline) { [self] error in
+            if let error { pending.fail(error) }
+            guard error == nil, schemaLog.isOpen, isWriter else { return continueWriting() }
+            let batch = fence.makeClaim(after: store.snapshot, nonce: runtime.entropy.next())
+            appendAndRead(batch, for: pending) { [self] error in
+                switch error {
+                case nil: fence.claimAcknowledged()
+                case let error? where error.isFencing: fence.claimRejected()
+                case let error?: pending.fail(storeError(error))
+                }
+                continueWriting(after: error == nil ? .zero : .milliseconds(1))
+            }
+        }
+    }
+
+    private func append(
+        _ records: ArraySlice<EncodedRecord>, of change: Change, for pending: PendingRequest
+    ) {
+        guard !records.isEmpty else { return finishFirst { pending.succeed(change.success) } }
+        var bytes = 0
+        let fitting = records.prefix {
+            bytes += $0.sizeInBytes
+            return bytes <= Self.batchBytesMax
+        }
+        let next = records.prefix(max(fitting.count, 1))
+        guard let batch = fence.makeBatch(Array(next)) else {
+            preconditionFailure("the fence must be held")
+        }
+        appendAndRead(batch, for: pending) { [self] error in
+            guard let error else {
+                return append(records.dropFirst(next.count), of: change, for: pending)
+            }
+            // The next claim makes the outcome known, and the request is then decided again.
+            guard error.isFencing, pending.request.isIdempotent else {
+                return finishFirst { pending.fail(storeError(error)) }
+            }
+            continueWriting(after: Self.retryBackoff)
+        }
+    }
+
+    private func appendAndRead(
+        _ batch: FencedBatch, for pending: PendingRequest, then: @escaping (ClientError?) -> Void
+    ) {
+        let finish = { [self] (error: ClientError?) in
+            if error != nil { fence.release() }
+            then(error)
+        }
+        appender.append(batch, until: pending.deadline) { [self] result in
+            guard let offset = result.value else { return finish(result.error) }
+            schemaLog.read(through: offset, until: pending.deadline) { error in
+                finish(error.map { .rejected(.requestTimedOut, message: $0.description) })
+            }
+        }
+    }
+
+    private func storeError(_ error: ClientError) -> RegistryError {
+        let topic = configuration.settings.topic
+        switch error {
+        case .rejected(.messageTooLarge, _), .rejected(.recordListTooLarge, _):
+            return RegistryError(
+                .schemaTooLarge,
+                "Register operation failed because the schema is too large. Raise max.message.bytes of topic "
+                    + "\(topic), or split the schema with references.")
+        default:
+            return RegistryError(
+                error.isTransient ? .timeout : .storeFailure,
+                "The write to topic \(topic) failed, and may still take effect. Cause: \(error)")
+        }
+    }
+}
+
+extension ClientError {
+    /// True if the broker has rejected the producer epoch or the sequence number of a batch.
+    fileprivate var isFencing: Bool {
+        guard case .rejected(let code, _) = self else { return false }
+        let codes: [ErrorCode] = [
+            .invalidProducerEpoch, .outOfOrderSequenceNumber, .duplicateSequenceNumber,
+            .unknownProducerId,
+        ]
+        return codes.contains(code)
+    }
+}

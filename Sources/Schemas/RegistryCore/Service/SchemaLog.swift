@@ -1,0 +1,188 @@
+internal import Bytes
+internal import ClientRuntime
+internal import Model
+internal import Ports
+internal import Synchronization
+internal import Telemetry
+internal import Wire
+internal import WireMessages
+
+/// The reader of the schemas topic, which replays it into the store. A topic that does not exist counts as empty.
+final class SchemaLog {
+    typealias Completion = (RegistryError?) -> Void
+
+    private struct Waiter {
+        let timer: TimerID
+        /// The offset to read, or nil to wait for a round of `catchUp`.
+        let offset: Offset?
+        let then: Completion
+    }
+
+    private static let adminTimeout = Duration.seconds(5)
+    private static let retryBackoff = Duration.milliseconds(200)
+
+    /// The ID of the Kafka cluster, or an empty string until the first round has succeeded.
+    private(set) var clusterID = ""
+    /// True once the topic has been found and read.
+    private(set) var isOpen = false
+    /// True once the store has been up to date.
+    private(set) var hasLoaded = false
+    /// The time since which the store could not be brought up to date, or nil if no round is in progress.
+    private(set) var behindSince: Instant?
+    /// Whether the next round creates the topic if it is missing.
+    var createsTopic = false
+
+    private let configuration: ServiceConfiguration
+    private let store: SharedStore
+    private let log: Log
+    private let skippedRecords: Counter
+    private let admin: ClientDriver
+    private let reader: TopicReader
+    private var topic: InternalTopic
+    private var nextOffset = Offset.zero
+    private var waiters: [Int: Waiter] = [:]
+    private var waiterCount = 0
+    private var lastFailure: ClientError?
+
+    init(
+        _ configuration: ServiceConfiguration, store: SharedStore, runtime: ClientRuntime, log: Log,
+        metrics: Metrics
+    ) {
+        (self.configuration, self.store, self.log) = (configuration, store, log)
+        skippedRecords = metrics.counter(MetricCatalog.registrySkippedRecords)
+        topic = InternalTopic(
+            configuration.settings.topic, partitionCount: 1,
+            replicationFactor: configuration.replicationFactor)
+        (topic.needsTotalOrder, topic.contents, topic.settings) = (
+            true, "schemas", configuration.topicSettings
+        )
+        admin = ClientDriver(configuration.client, runtime: runtime)
+        reader = TopicReader(topic, client: configuration.client, runtime: runtime, log: log)
+    }
+
+    private var loop: any EventLoop { admin.runtime.loop }
+
+    /// Calls `then` once the store has all records that were written before this call. Concurrent calls share a round.
+    func catchUp(until deadline: Instant, then: @escaping Completion) {
+        addWaiter(for: nil, until: deadline, then: then)
+        if behindSince == nil { startRound() }
+    }
+
+    /// Calls `then` once the record at `offset` has been applied.
+    func read(through offset: Offset, until deadline: Instant, then: @escaping Completion) {
+        guard nextOffset <= offset else { return then(nil) }
+        addWaiter(for: offset, until: deadline, then: then)
+    }
+
+    func close() {
+        admin.close()
+        reader.close()
+    }
+
+    private func addWaiter(for offset: Offset?, until deadline: Instant, then: @escaping Completion)
+    {
+        waiterCount += 1
+        let timer = loop.scheduleTimer(at: deadline) { [self, id = waiterCount] in
+            let cause = lastFailure.map { " Last error: \($0)" } ?? ""
+            waiters.removeValue(forKey: id)?.then(
+                RegistryError(
+                    .timeout,
+                    "Topic \(topic.name) could not be read in time. Check the brokers, and retry.\(cause)"
+                ))
+        }
+        waiters[waiterCount] = Waiter(timer: timer, offset: offset, then: then)
+    }
+
+    private func complete(_ error: RegistryError?, where isComplete: (Int, Waiter) -> Bool) {
+        for id in waiters.filter(isComplete).keys.sorted() {
+            guard let waiter = waiters.removeValue(forKey: id) else { continue }
+            loop.cancelTimer(waiter.timer)
+            waiter.then(error)
+        }
+    }
+
+    private func startRound() {
+        behindSince = behindSince ?? loop.now
+        let finish = { [self, last = waiterCount] (error: ClientError?) in
+            lastFailure = error
+            if let error, error.isTransient {
+                log.write(.warn, "schemasTopicUnavailable", peer: topic.name.text, ["cause": error])
+                loop.scheduleTimer(at: loop.now + Self.retryBackoff) { self.startRound() }
+                return
+            }
+            hasLoaded = hasLoaded || error == nil
+            behindSince = loop.now
+            let failure = error.map {
+                RegistryError(.storeFailure, "Topic \(topic.name) cannot be used: \($0)")
+            }
+            complete(failure) { $0 <= last && $1.offset == nil }
+            if waiters.values.contains(where: { $0.offset == nil }) {
+                startRound()
+            } else {
+                behindSince = nil
+            }
+        }
+        if isOpen { reader.readToEnd(then: finish) } else { open(then: finish) }
+    }
+
+    private func open(then: @escaping TopicReader.Completion) {
+        var request = MetadataRequest()
+        request.topics = [MetadataRequest.MetadataRequestTopic()]
+        request.topics?[0].name = topic.name
+        request.allowAutoTopicCreation = false
+        admin.request(request, versions: 4...13, within: Self.adminTimeout) { [self] result in
+            guard let response = result.value else { return then(result.error) }
+            clusterID = response.clusterID ?? ""
+            guard response.topics.first?.errorCode == .unknownTopicOrPartition else {
+                return startReader(then: then)
+            }
+            guard createsTopic else { return then(nil) }
+            create(brokerCount: response.brokers.count) { [self] error in
+                if let error { then(error) } else { startReader(then: then) }
+            }
+        }
+    }
+
+    private func create(brokerCount: Int, then: @escaping TopicReader.Completion) {
+        var created = topic
+        if !configuration.requiresReplicationFactor, brokerCount < topic.replicationFactor {
+            created.replicationFactor = Int16(max(brokerCount, 1))
+            log.warn(
+                "schemasTopicHasFewReplicas",
+                [
+                    "replicas": created.replicationFactor, "wanted": topic.replicationFactor,
+                    "remedy": "Add replicas to \(topic.name) when the cluster has more brokers.",
+                ])
+        }
+        admin.createTopic(created, then: then)
+    }
+
+    private func startReader(then: @escaping TopicReader.Completion) {
+        reader.start(
+            receive: { [weak self] in self?.apply(key: $0, value: $1, at: $2) },
+            then: { [self] error in
+                isOpen = error == nil
+                then(error)
+            })
+    }
+
+    private func apply(key: SharedBytes, value: SharedBytes?, at offset: Offset) {
+        let record = ReplayableRecord(key: key, value: value)
+        do {
+            try store.state.withLock { store throws(RegistryError) in try store.replay(record) }
+        } catch {
+            skippedRecords.add()
+            log.write(
+                .warn, "schemaRecordSkipped", peer: topic.name.text,
+                ["offset": offset.rawValue, "cause": error])
+        }
+        nextOffset = offset.next
+        guard waiters.values.contains(where: { $0.offset.map { $0 <= offset } == true }) else {
+            return
+        }
+        // The completion runs after the rest of the fetched records have been applied.
+        loop.scheduleTimer(at: loop.now) { [self] in
+            complete(nil) { $1.offset.map { $0 <= offset } == true }
+        }
+    }
+}

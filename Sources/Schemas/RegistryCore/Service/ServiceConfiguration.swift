@@ -1,0 +1,37 @@
+public import ClientRuntime
+public import Model
+
+/// The configuration of a `RegistryService`.
+public struct ServiceConfiguration: Sendable {
+    /// A listener of the cluster, and a password mechanism that it offers.
+    public struct Login: Sendable {
+        /// The connection settings, without credentials.
+        public let client: ClientConfiguration
+        public let mechanism: SASLMechanism
+
+        public init(client: ClientConfiguration, mechanism: SASLMechanism) {
+            (self.client, self.mechanism) = (client, mechanism)
+        }
+    }
+
+    /// The registry's own connection to the cluster.
+    public var client: ClientConfiguration
+    public var election: WriterElection.Configuration
+    public var settings = RegistrySettings()
+    /// The replication factor of a new schemas topic. It is lowered to the number of live brokers.
+    public var replicationFactor: Int16 = 3
+    /// Whether `replicationFactor` applies even if fewer brokers are live. The topic is then created once they are.
+    public var requiresReplicationFactor = false
+    /// Further settings of a new schemas topic.
+    public var topicSettings: [String: String] = [:]
+    /// The ways in which the password of a user is checked, in order. If it is empty, all requests are allowed.
+    public var logins: [Login] = []
+    /// The TLS settings for requests that are forwarded to the writer.
+    public var forwardingTLS = TLSSettings()
+    /// The time after which a request fails with error code 50002. It allows for the failover of the writer.
+    public var requestTimeout = Duration.seconds(30)
+
+    public init(client: ClientConfiguration, election: WriterElection.Configuration) {
+        (self.client, self.election) = (client, election)
+    }
+}

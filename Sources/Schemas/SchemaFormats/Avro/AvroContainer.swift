@@ -1,0 +1,131 @@
+private let magic = Array("Obj\u{1}".utf8)
+private let syncMarkerSize = 16
+
+/// An incremental writer of an Avro object container file. The file is the concatenation of all bytes that the
+/// methods return. Equal input gives equal bytes.
+public struct AvroContainerWriter: Sendable {
+    /// The uncompressed size at which a block ends. It is Java's default sync interval.
+    private static let blockBytes = 64_000
+    /// The number of records at which a block ends, because a record may occupy no bytes.
+    private static let blockRecordsMax = 10_000
+
+    private let codec: AvroCodec
+    private let syncMarker: [UInt8]
+    /// The header, until a method has returned it.
+    private var header = magic
+    private var block: [UInt8] = []
+    private var blockRecords = 0
+
+    /// The number of bytes that the writer holds.
+    public var bufferedBytes: Int { header.count + block.count }
+
+    /// - Parameter syncMarker: The 16 bytes that separate the blocks. They should be unlikely to occur in the data.
+    public init(schema: AvroSchema, codec: AvroCodec, syncMarker: [UInt8]) throws(SchemaError) {
+        precondition(syncMarker.count == syncMarkerSize, "A sync marker has 16 bytes.")
+        guard let text = schema.selfContainedText else {
+            throw SchemaError(
+                "The schema and its references are nested too deeply for a container file.")
+        }
+        self.codec = codec
+        self.syncMarker = syncMarker
+        header.appendLong(2)
+        for entry in ["avro.schema", text, "avro.codec", codec.rawValue] {
+            header.appendLengthPrefixed(entry.utf8)
+        }
+        header += [0] + syncMarker
+    }
+
+    /// Adds a record, and returns the next bytes of the file, which are empty unless a block is complete.
+    ///
+    /// - Parameter record: The binary encoding that `AvroSchema.append(_:to:)` produced with the file's schema.
+    public mutating func append(_ record: [UInt8]) throws(PayloadError) -> [UInt8] {
+        block += record
+        blockRecords += 1
+        return block.count >= Self.blockBytes || blockRecords >= Self.blockRecordsMax
+            ? try flush() : []
+    }
+
+    /// Ends the current block and returns the bytes that are still buffered. The file is valid after each call.
+    public mutating func flush() throws(PayloadError) -> [UInt8] {
+        var output = header
+        if blockRecords > 0 {
+            output.appendLong(blockRecords)
+            output.appendLengthPrefixed(try codec.compress(block))
+            output += syncMarker
+        }
+        header = []
+        block.removeAll(keepingCapacity: true)
+        blockRecords = 0
+        return output
+    }
+}
+
+/// A reader of an Avro object container file, which may be untrusted.
+public struct AvroContainerReader {
+    /// The maximum uncompressed size of a block.
+    public static let blockBytesMax = 16 << 20
+
+    /// The schema with which the file was written.
+    public let schema: AvroSchema
+    public let codec: AvroCodec
+    private let syncMarker: ArraySlice<UInt8>
+    private var input: BinaryInput
+
+    /// Reads the header of `file`.
+    public init(_ file: [UInt8]) throws(PayloadError) {
+        guard file.starts(with: magic) else {
+            throw PayloadError("The data is not an Avro container file.")
+        }
+        var input = BinaryInput(file.dropFirst(magic.count))
+        var (schemaText, codecName) = ("", "null")
+        do {
+            while case let count = try input.blockCount(), count > 0 {
+                for _ in 0..<count {
+                    let (key, value) = (try input.string(), try input.string())
+                    if key == "avro.schema" { schemaText = value }
+                    if key == "avro.codec" { codecName = value }
+                }
+            }
+            syncMarker = try input.take(syncMarkerSize)
+        } catch {
+            throw error.payloadError
+        }
+        self.input = input
+        guard let codec = AvroCodec(rawValue: codecName) else {
+            throw PayloadError(
+                "The file uses the codec \(codecName.prefix(32)), which is not supported.")
+        }
+        self.codec = codec
+        do {
+            schema = try AvroSchema(parsing: schemaText, isNew: false)
+        } catch {
+            throw PayloadError("The schema of the file is invalid. \(error)")
+        }
+    }
+
+    /// Returns the records of the next block, or nil at the end of the file.
+    public mutating func nextBlock() throws(PayloadError) -> [AvroValue]? {
+        guard input.remaining > 0 else { return nil }
+        let (count, compressed): (Int64, ArraySlice<UInt8>)
+        do throws(ValueError) {
+            count = try input.long()
+            compressed = try input.lengthPrefixed()
+            guard count >= 0, try input.take(syncMarkerSize) == syncMarker else {
+                throw ValueError(
+                    "A block is corrupt: its record count or its sync marker is invalid.")
+            }
+        } catch {
+            throw error.payloadError
+        }
+        let block = try codec.decompress(compressed, limit: Self.blockBytesMax)
+        var decoder = BinaryDecoder(types: schema.types, bytes: block[...])
+        var records: [AvroValue] = []
+        do {
+            for _ in 0..<count { records.append(try decoder.value(of: schema.root)) }
+            try decoder.finish()
+        } catch {
+            throw error.payloadError
+        }
+        return records
+    }
+}

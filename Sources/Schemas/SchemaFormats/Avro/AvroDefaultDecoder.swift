@@ -1,0 +1,25 @@
+public import TextFormats
+
+/// A decoder of values in the notation of defaults, in which a value of a union does not name its branch.
+///
+/// All values that one decoder returns share the limit `AvroLimits.defaultValuesMax`.
+public struct AvroDefaultDecoder {
+    private var decoder: JSONDecoder
+
+    public init(_ schema: AvroSchema) {
+        decoder = JSONDecoder(
+            types: schema.types, readsDefaults: true,
+            budget: ValueBudget(schemaBytes: schema.textBytes))
+    }
+
+    /// Decodes a value of one of the schema's types.
+    public mutating func value(_ json: JSONValue, as id: AvroTypeID) throws(PayloadError)
+        -> AvroValue
+    {
+        do {
+            return try decoder.value(json, as: id)
+        } catch {
+            throw error.payloadError
+        }
+    }
+}

@@ -1,0 +1,15 @@
+package import TextFormats
+
+extension AvroSchema {
+    /// Decodes a payload as `decode(payload:)` does, but shows logical types as people write them.
+    package func decodeForDisplay(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue {
+        let decoded = try value(fromPayload: payload)
+        var encoder = JSONEncoder(types: types)
+        encoder.displaysLogicalTypes = true
+        do {
+            return try encoder.json(decoded, as: root)
+        } catch {
+            throw error.payloadError
+        }
+    }
+}

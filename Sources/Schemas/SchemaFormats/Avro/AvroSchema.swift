@@ -1,0 +1,197 @@
+public import TextFormats
+
+/// An Apache Avro schema (specification 1.12) with its references resolved.
+///
+/// ```swift
+/// let schema = try AvroSchema(parsing: #"{"type":"array","items":"long"}"#)
+/// let payload = try schema.payload(for: .array([.long(1), .long(2)]))
+/// let value = try schema.value(fromPayload: payload[...])
+/// ```
+public struct AvroSchema: ParsedSchema {
+    public static var type: SchemaType { .avro }
+
+    /// The top-level type.
+    public let root: AvroTypeID
+    private(set) var types: [AvroType]
+    /// The size in bytes of the schema and its references.
+    let textBytes: Int
+
+    public init(
+        parsing text: String, references: [ResolvedReference] = [], isNew: Bool = true
+    ) throws(SchemaError) {
+        var parser = SchemaParser()
+        var parsed: Set<String> = []
+        for reference in references where parsed.insert(reference.text).inserted {
+            do {
+                _ = try parser.parse(reference.text, isImported: true, validatesNames: false)
+            } catch {
+                throw SchemaError("The reference \(reference.name) is invalid. \(error)")
+            }
+        }
+        let firstOwnType = parser.types.count
+        root = try parser.parse(text, isImported: false, validatesNames: isNew)
+        types = parser.types
+        textBytes = parsed.reduce(text.utf8.count) { $0 + $1.utf8.count }
+        try decodeDefaults(
+            validatingFrom: isNew ? firstOwnType : types.count)
+    }
+
+    /// Decodes the defaults of all fields. A default may contain any record, so all types must be complete.
+    private mutating func decodeDefaults(validatingFrom first: Int)
+        throws(SchemaError)
+    {
+        var decoder = JSONDecoder(
+            types: types, readsDefaults: true, budget: ValueBudget(schemaBytes: textBytes))
+        for index in types.indices {
+            guard case .record(var fields) = types[index].kind else { continue }
+            for (position, field) in fields.enumerated() {
+                guard let json = field.defaultJSON else { continue }
+                try SchemaCancellation.throwIfCancelled()
+                let before = decoder.budget.remaining
+                do {
+                    fields[position].defaultValue = try decoder.value(json, as: field.type)
+                    fields[position].defaultCost = before - decoder.budget.remaining
+                } catch {
+                    guard index >= first else { continue }
+                    throw SchemaError(
+                        "Invalid default \(json.excerpt) for the field '\(field.name)' of \(types[index].label). "
+                            + error.payloadError.description)
+                }
+            }
+            types[index].kind = .record(fields)
+        }
+    }
+
+    /// Returns the type with an ID that this schema provided.
+    public subscript(id: AvroTypeID) -> AvroType { types[id.index] }
+
+    /// Returns the kind of a type. It is cheaper than copying the whole type.
+    public func kind(of id: AvroTypeID) -> AvroType.Kind { types[id.index].kind }
+
+    // MARK: Text
+
+    public var canonicalText: String { SchemaPrinter(types: types).text(of: root).text }
+
+    public var normalizedText: String {
+        SchemaPrinter(types: types, sortsAttributes: true).text(of: root).text
+    }
+
+    /// The canonical text with the referenced types defined inline, as a container file needs it. Nil if that text is
+    /// nested more deeply than `AvroLimits.schemaDepthMax`.
+    public var selfContainedText: String? {
+        let (text, isComplete) = SchemaPrinter(types: types, inlinesImports: true).text(of: root)
+        return isComplete ? text : nil
+    }
+
+    /// The full name of a named top-level type, and the keyword of any other, as Java's `getFullName` returns it.
+    public var fullName: String? { self[root].label }
+
+    /// Returns `selfContainedText` for the format `resolved`.
+    public func text(format: String) -> String? { format == "resolved" ? selfContainedText : nil }
+
+    // MARK: Values
+
+    /// Whether the top-level type is `bytes`, whose payloads Confluent's serializers write without a length.
+    private var hasRawPayloads: Bool {
+        if case .bytes = types[root.index].kind { true } else { false }
+    }
+
+    /// Appends the binary encoding of `value`. After an error, `output` ends with an incomplete value.
+    public func append(_ value: AvroValue, to output: inout [UInt8]) throws(PayloadError) {
+        do {
+            try BinaryEncoder(types: types).write(value, as: root, to: &output)
+        } catch {
+            throw error.payloadError
+        }
+    }
+
+    /// Returns `prefix` followed by the payload for `value`. Throws if the value does not match the schema.
+    public func payload(for value: AvroValue, prefix: [UInt8] = []) throws(PayloadError) -> [UInt8]
+    {
+        if hasRawPayloads, case .bytes(let bytes) = value { return prefix + bytes }
+        var output = prefix
+        try append(value, to: &output)
+        return output
+    }
+
+    /// Decodes a payload that was written with this schema.
+    public func value(fromPayload payload: ArraySlice<UInt8>) throws(PayloadError) -> AvroValue {
+        if hasRawPayloads { return .bytes(Array(payload)) }
+        var decoder = BinaryDecoder(types: types, bytes: payload)
+        do {
+            let value = try decoder.value(of: root)
+            try decoder.finish()
+            return value
+        } catch {
+            throw error.payloadError
+        }
+    }
+
+    /// Decodes a payload that was written with `writer`, and converts it to this schema by the rules of the
+    /// specification's "Schema Resolution".
+    public func value(fromPayload payload: ArraySlice<UInt8>, writer: AvroSchema)
+        throws(PayloadError) -> AvroValue
+    {
+        try resolve(payload, writer: writer, rejectsMisreading: false)
+    }
+
+    private func resolve(
+        _ payload: ArraySlice<UInt8>, writer: AvroSchema, rejectsMisreading: Bool
+    ) throws(PayloadError) -> AvroValue {
+        let written = try writer.value(fromPayload: payload)
+        var resolver = Resolver(
+            ResolutionRules(reader: types, writer: writer.types), inputBytes: payload.count,
+            rejectsMisreading: rejectsMisreading)
+        do {
+            return try resolver.resolve(written, TypePair(reader: root, writer: writer.root))
+        } catch {
+            throw error.payloadError
+        }
+    }
+
+    /// Returns Avro's JSON encoding of `value`.
+    public func json(for value: AvroValue) throws(PayloadError) -> JSONValue {
+        var encoder = JSONEncoder(types: types)
+        do {
+            return try encoder.json(value, as: root)
+        } catch {
+            throw error.payloadError
+        }
+    }
+
+    /// Decodes Avro's JSON encoding. A missing field takes its default, and an unknown field is an error.
+    public func value(fromJSON json: JSONValue) throws(PayloadError) -> AvroValue {
+        var decoder = JSONDecoder(
+            types: types, readsDefaults: false,
+            budget: ValueBudget(inputBytes: json.text().utf8.count))
+        do {
+            return try decoder.value(json, as: root)
+        } catch {
+            throw error.payloadError
+        }
+    }
+
+    // MARK: ParsedSchema
+
+    public func decode(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue {
+        try json(for: try value(fromPayload: payload))
+    }
+
+    public func encode(_ value: JSONValue) throws(PayloadError) -> [UInt8] {
+        try payload(for: try self.value(fromJSON: value))
+    }
+
+    /// Throws if resolution fails, if a value's decimal scale or time unit differs between the schemas, or if bytes
+    /// that are not UTF-8 would be read as a string.
+    public func checkReadable(payload: ArraySlice<UInt8>, writer: AvroSchema) throws(PayloadError) {
+        _ = try resolve(payload, writer: writer, rejectsMisreading: true)
+    }
+
+    public func incompatibilities(
+        reading writer: AvroSchema, policy: CompatibilityPolicy = .strict
+    ) -> [Incompatibility] {
+        let rules = ResolutionRules(reader: types, writer: writer.types)
+        return CompatibilityChecker(rules, root: TypePair(reader: root, writer: writer.root))
+            .findings()
+    }
+}

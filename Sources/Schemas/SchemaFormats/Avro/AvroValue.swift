@@ -1,0 +1,102 @@
+/// A value of an Avro type. It contains no names, so only its schema gives it a meaning.
+public enum AvroValue: Hashable, Sendable {
+    case null
+    case boolean(Bool)
+    case int(Int32)
+    case long(Int64)
+    case float(Float)
+    case double(Double)
+    /// A value of the type `bytes` or of a fixed type.
+    case bytes([UInt8])
+    case string(String)
+    case array([AvroValue])
+    case map([Entry])
+    /// The values of all fields, in the order of the schema.
+    case record([AvroValue])
+    /// The position of a symbol.
+    case enumeration(Int)
+    /// The position of a branch, and a value of that branch.
+    indirect case union(Int, AvroValue)
+
+    /// A key and a value of a map.
+    public struct Entry: Hashable, Sendable {
+        public var key: String
+        public var value: AvroValue
+
+        public init(key: String, value: AvroValue) {
+            self.key = key
+            self.value = value
+        }
+    }
+}
+
+/// The limits that bound the time, the memory and the stack that any input can use.
+public enum AvroLimits {
+    /// The maximum nesting of the JSON text of a schema. An optional field with a record type takes four levels.
+    public static let schemaDepthMax = 256
+    /// The maximum nesting of a value. Each record, array, map and union is one level.
+    public static let valueDepthMax = 128
+    /// The maximum length in bytes of a full name.
+    public static let nameBytesMax = 1_024
+    /// The maximum number of aliases of one type or field.
+    public static let aliasesMax = 256
+    /// The maximum number of types in a schema and its references. Each alias of a branch of a union also counts as a
+    /// type, because the union has an index of these aliases.
+    public static let typesMax = 250_000
+
+    /// Returns the maximum number of values to which all defaults of a schema of `size` bytes may expand. Clients cache
+    /// many parsed schemas, so this limit is lower than the limit for a record.
+    public static func defaultValuesMax(schemaBytes size: Int) -> Int { 20_000 + size }
+
+    /// Returns the maximum number of values in an input of `size` bytes. The length of the input is no limit by
+    /// itself, because nulls, empty records and defaults occupy no bytes.
+    public static func valuesMax(inputBytes size: Int) -> Int { 250_000 + 8 * size }
+}
+
+/// The number of values that an operation may still create.
+struct ValueBudget {
+    private(set) var remaining: Int
+
+    init(inputBytes: Int) { remaining = AvroLimits.valuesMax(inputBytes: inputBytes) }
+
+    init(schemaBytes: Int) { remaining = AvroLimits.defaultValuesMax(schemaBytes: schemaBytes) }
+
+    mutating func charge(_ count: Int = 1, depth: Int) throws(ValueError) {
+        guard depth <= AvroLimits.valueDepthMax else { throw .tooDeep }
+        guard count <= remaining else {
+            remaining = 0
+            throw ValueError("The data expands to too many values for its size.")
+        }
+        remaining -= count
+    }
+}
+
+/// A failure within a value. Each enclosing record adds the name of its field as the error propagates.
+struct ValueError: Error {
+    static let tooDeep = ValueError(
+        "The value is nested more than \(AvroLimits.valueDepthMax) levels deep.")
+
+    let reason: String
+    /// The names of the enclosing fields, from the innermost outward.
+    private var fields: [String] = []
+
+    init(_ reason: String) { self.reason = reason }
+
+    init(expected type: AvroType) { self.init("The value is not a valid \(type.label).") }
+
+    func inside(_ field: String) -> ValueError {
+        var error = self
+        error.fields.append(field)
+        return error
+    }
+
+    var payloadError: PayloadError {
+        PayloadError(fields.isEmpty ? reason : "Field '\(fieldPath(fields.reversed()))': \(reason)")
+    }
+}
+
+/// Joins the names of nested fields for a message, and abbreviates a long path.
+func fieldPath(_ names: [String]) -> String {
+    let shownMax = 8
+    return (names.count > shownMax ? "..." : "") + names.suffix(shownMax).joined(separator: ".")
+}

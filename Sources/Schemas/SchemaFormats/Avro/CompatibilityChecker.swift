@@ -1,0 +1,198 @@
+internal import TextFormats
+
+/// The check that a reader's schema can read all data of a writer's schema. Its verdicts and the kinds of difference
+/// are those of Apache Avro's `SchemaCompatibility`.
+///
+/// The checker visits each pair of types once, breadth first and without recursion, because named types can form
+/// cycles and chains of any length.
+struct CompatibilityChecker {
+    /// The maximum number of reported errors, and of reported warnings.
+    private static let findingsMax = 50
+    /// The maximum number of types, fields, aliases and symbols that one check compares.
+    private static let comparisonsMax = 2_000_000
+    /// The maximum number of pairs of types that one check keeps in memory.
+    private static let pairsMax = 500_000
+    /// The maximum number of steps in the path of a finding. Two cycles of types can lead to a pair in a million steps.
+    private static let pathStepsMax = 256
+
+    /// The way from a pair of types to a pair that it contains.
+    private enum Step {
+        case root, items, values, readerBranch
+        case writerBranch(Int)
+        case field(name: String, reader: Int, writer: Int)
+    }
+
+    private struct Visit {
+        let pair: TypePair
+        let step: Step
+        let parent: Int?
+    }
+
+    private let rules: ResolutionRules
+    private var visits: [Visit] = []
+    private var seen: Set<TypePair> = []
+    /// The position in `visits` of the pair that is being compared.
+    private var current = 0
+    private var comparisons = 0
+    private var errors: [Incompatibility] = []
+    private var warnings: [Incompatibility] = []
+
+    init(_ rules: ResolutionRules, root: TypePair) {
+        self.rules = rules
+        visits = [Visit(pair: root, step: .root, parent: nil)]
+        seen = [root]
+    }
+
+    consuming func findings() -> [Incompatibility] {
+        while current < visits.count, errors.count < Self.findingsMax {
+            guard comparisons <= Self.comparisonsMax, visits.count <= Self.pairsMax,
+                !SchemaCancellation.isCancelled
+            else {
+                errors.append(AvroDifference.tooComplex.incompatibility(in: [], at: "", example: nil))
+                break
+            }
+            compare(visits[current].pair)
+            current += 1
+        }
+        return errors + warnings
+    }
+
+    private mutating func enqueue(_ reader: AvroTypeID, _ writer: AvroTypeID, _ step: Step) {
+        let pair = TypePair(reader: reader, writer: writer)
+        comparisons += 1 + rules.reader[reader.index].aliases.count
+        if seen.insert(pair).inserted {
+            visits.append(Visit(pair: pair, step: step, parent: current))
+        }
+    }
+
+    private mutating func compare(_ pair: TypePair) {
+        let (reader, writer) = (rules.reader[pair.reader.index], rules.writer[pair.writer.index])
+        if case .union(let branches) = writer.kind {
+            for (position, branch) in branches.enumerated() {
+                enqueue(pair.reader, branch, .writerBranch(position))
+            }
+            return
+        }
+        if case .union(let branches) = reader.kind {
+            guard let branch = rules.branch(of: pair, among: branches) else {
+                return report(.missingBranch(writer: writer))
+            }
+            return enqueue(branches[branch], pair.writer, .readerBranch)
+        }
+        guard rules.kindsMatch(pair) else { return report(.type(reader: reader, writer: writer)) }
+        if !rules.namesMatch(pair) { report(.name(reader: reader, writer: writer)) }
+        switch (reader.kind, writer.kind) {
+        case (.array(let to), .array(let from)): enqueue(to, from, .items)
+        case (.map(let to), .map(let from)): enqueue(to, from, .values)
+        case (.record(let fields), .record(let written)): compare(fields, written, of: pair)
+        case (.fixed(let size), .fixed(let writerSize)) where size != writerSize:
+            report(.fixedSize(reader: size, writer: writerSize))
+        case (.enumeration, .enumeration(let symbols)):
+            comparisons += symbols.count
+            let missing = symbols.indices.filter {
+                rules.symbol(symbols[$0], in: pair.reader) == nil
+            }
+            guard let first = missing.first else { return }
+            report(.missingSymbols(missing.map { symbols[$0] }), value: .enumeration(first))
+        default:
+            if let change = rules.changedMeaning(pair) {
+                report(.meaning(reader: change.reader, writer: change.writer))
+            }
+        }
+    }
+
+    private mutating func compare(_ fields: [AvroField], _ written: [AvroField], of pair: TypePair)
+    {
+        for (position, field) in fields.enumerated() {
+            comparisons += 1 + field.aliases.count
+            if let source = rules.source(of: field, in: pair.writer) {
+                enqueue(
+                    field.type, written[source].type,
+                    .field(name: field.name, reader: position, writer: source))
+            } else if field.defaultJSON == nil, errors.count < Self.findingsMax {
+                let label = rules.reader[field.type.index].label
+                let removed = written.first {
+                    rules.reader[pair.reader.index].positions[$0.name] == nil
+                        && rules.writer[$0.type.index].label == label
+                }
+                report(
+                    .missingDefault(
+                        field: field.name, position: position,
+                        proposal: proposedDefault(for: field),
+                        formerName: removed?.name))
+            } else if field.defaultJSON != nil, field.defaultValue == nil {
+                report(.invalidDefault(field: field.name, position: position))
+            }
+        }
+    }
+
+    // MARK: Reporting
+
+    /// Reports a difference in the current pair.
+    ///
+    /// - Parameter value: A value of the writer's type that shows the difference, unless every value does.
+    private mutating func report(_ difference: AvroDifference, value: AvroValue? = nil) {
+        guard (difference.severity == .error ? errors : warnings).count < Self.findingsMax else {
+            return
+        }
+        let chain = Array(
+            sequence(first: visits[current]) { [visits] in $0.parent.map { visits[$0] } }.prefix(
+                Self.pathStepsMax))
+        var (fields, path): ([String], String) = ([], chain.last?.parent == nil ? "" : "/...")
+        for visit in chain.reversed() {
+            switch visit.step {
+            case .root, .readerBranch: break
+            case .items: path += "/items"
+            case .values: path += "/values"
+            case .writerBranch(let position): path += "/\(position)"
+            case .field(let name, let position, _):
+                path += "/fields/\(position)/type"
+                fields.append(name)
+            }
+        }
+        let finding = difference.incompatibility(
+            in: fields, at: path, example: example(along: chain, value: value))
+        if difference.severity == .error {
+            errors.append(finding)
+        } else {
+            warnings.append(finding)
+        }
+    }
+
+    /// Returns a complete value of the writer's schema that contains a value of the first pair of `chain`.
+    private func example(along chain: [Visit], value: AvroValue?) -> String? {
+        guard chain.count <= AvroLimits.valueDepthMax else { return nil }
+        var generator = SampleGenerator(types: rules.writer)
+        var example = value ?? generator.sample(of: chain[0].pair.writer)
+        for (visit, parent) in zip(chain, chain.dropFirst()) {
+            guard let inner = example else { return nil }
+            switch visit.step {
+            case .root, .readerBranch: break
+            case .items: example = .array([inner])
+            case .values: example = .map([.init(key: "key", value: inner)])
+            case .writerBranch(let position): example = .union(position, inner)
+            case .field(_, _, let position):
+                example = generator.record(parent.pair.writer, setting: (position, inner))
+            }
+        }
+        return text(of: example, as: visits[0].pair.writer, JSONEncoder(types: rules.writer))
+    }
+
+    private func proposedDefault(for field: AvroField) -> String? {
+        var generator = SampleGenerator(types: rules.reader)
+        let encoder = JSONEncoder(types: rules.reader, labelsBranches: false)
+        return text(of: generator.sample(of: field.type), as: field.type, encoder)
+    }
+
+    /// Returns nil if the value exceeds a limit, in which case the message omits it.
+    private func text(of value: AvroValue?, as id: AvroTypeID, _ encoder: consuming JSONEncoder)
+        -> String?
+    {
+        guard let value else { return nil }
+        do {
+            return try encoder.json(value, as: id).text()
+        } catch {
+            return nil
+        }
+    }
+}

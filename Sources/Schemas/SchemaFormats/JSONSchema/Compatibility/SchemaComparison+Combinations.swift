@@ -1,0 +1,140 @@
+extension SchemaComparison {
+    /// Compares two facets, of which at least one is an `allOf`, `anyOf` or `oneOf`.
+    mutating func compareCombinations(_ found: inout Differences) throws(PayloadError) {
+        let (old, new) = (schemas.branches(of: found.writer), schemas.branches(of: found.reader))
+        try validator.spend(old.count + new.count)
+        switch (found.writer.criterion, found.reader.criterion) {
+        case (let oldCriterion?, let newCriterion?):
+            try compare((oldCriterion, old), (newCriterion, new), &found)
+        case (nil, let criterion):
+            let candidates = criterion != .allOf || new.count == 1 ? new : []
+            try requireAny(of: candidates.map { (found.writer, $0) }, &found)
+        case (let criterion, nil):
+            let candidates = criterion == .allOf || old.count == 1 ? old : []
+            try requireAny(of: candidates.map { ($0, found.reader) }, &found)
+        }
+    }
+
+    /// Reports a changed type unless one of the pairs is compatible.
+    private mutating func requireAny(of pairs: [(Facet, Facet)], _ found: inout Differences)
+        throws(PayloadError)
+    {
+        var closest: Differences?
+        for (writer, reader) in pairs {
+            let result = try compare(writer, reader)
+            guard !result.isCompatible else { return found.add(result) }
+            if writer.kind == reader.kind { closest = closest ?? result }
+        }
+        if let closest { found.add(closest) } else { found.addTypeChange() }
+    }
+
+    private mutating func compare(
+        _ old: (criterion: Facet.Criterion, branches: [Facet]),
+        _ new: (criterion: Facet.Criterion, branches: [Facet]),
+        _ found: inout Differences
+    ) throws(PayloadError) {
+        let (isOldSingle, isNewSingle) = (old.branches.count == 1, new.branches.count == 1)
+        let isExtension =
+            new.criterion == .anyOf || isOldSingle && (isNewSingle || new.criterion == .oneOf)
+            || old.criterion == .allOf && isNewSingle
+        let keyword = new.criterion.rawValue
+        if old.criterion != new.criterion, !isExtension {
+            // An `allOf` may become one branch of a `oneOf`.
+            for branch in new.branches where old.criterion == .allOf {
+                if try compare(found.writer, branch).isCompatible { return }
+            }
+            return found.add(
+                "COMBINED_TYPE_CHANGED",
+                "is an `\(old.criterion)` in the writer's schema and an `\(keyword)` in the reader's",
+                fix: "Keep `\(old.criterion)`, or change it to `anyOf`.")
+        }
+        if new.criterion == .allOf, new.branches.count > old.branches.count,
+            try distinctCount(new.branches) > old.branches.count
+        {
+            found.add(
+                "PRODUCT_TYPE_EXTENDED", at: keyword, "has more constraints in the reader's schema",
+                fix: "Remove the added constraint.")
+        } else if new.branches.count < old.branches.count, old.criterion != .allOf {
+            found.add(
+                "SUM_TYPE_NARROWED", at: keyword, "has fewer alternatives in the reader's schema",
+                fix: "Keep all alternatives.")
+        }
+        try matchBranches(old.branches, new.branches, &found)
+    }
+
+    /// Returns the number of branches that are not equivalent to an earlier one.
+    private mutating func distinctCount(_ branches: [Facet]) throws(PayloadError) -> Int {
+        var distinct: [Facet] = []
+        search: for branch in branches {
+            for other in distinct
+            where try compare(branch, other).isCompatible {
+                if try compare(other, branch).isCompatible { continue search }
+            }
+            distinct.append(branch)
+        }
+        return distinct.count
+    }
+
+    /// Pairs the branches by maximum bipartite matching, so that their order does not matter.
+    private mutating func matchBranches(_ old: [Facet], _ new: [Facet], _ found: inout Differences)
+        throws(PayloadError)
+    {
+        var matching = Matching(old: old, new: new)
+        var unmatched: [Int] = []
+        for index in old.indices {
+            matching.visited = []
+            if try !augment(&matching, from: index) { unmatched.append(index) }
+        }
+        for (reader, writer) in matching.partners.sorted(by: { $0.key < $1.key }) {
+            found.add(try compare(old[writer], new[reader]))
+        }
+        guard matching.partners.count < min(old.count, new.count) else { return }
+        found.add(
+            "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
+            "has a branch that no branch of the reader's schema accepts",
+            fix: "Keep each branch compatible, or add the changed branch next to the old one.")
+        // The differences of the most similar branches name the field that changed.
+        for index in unmatched.prefix(Differences.countMax) {
+            let similar = new.indices.filter {
+                matching.partners[$0] == nil && new[$0].kind == old[index].kind
+            }
+            guard let other = similar.min(by: { abs($0 - index) < abs($1 - index) }) else {
+                continue
+            }
+            found.add(try compare(old[index], new[other]))
+        }
+    }
+
+    private struct Matching {
+        let old: [Facet]
+        let new: [Facet]
+        /// The index in `old` for each matched index in `new`.
+        var partners: [Int: Int] = [:]
+        var visited: Set<Int> = []
+    }
+
+    /// Searches for an augmenting path (Kuhn's algorithm). It tries the same position first, which usually matches.
+    private mutating func augment(_ matching: inout Matching, from index: Int, depth: Int = 0)
+        throws(PayloadError) -> Bool
+    {
+        guard depth < Self.depthMax else {
+            throw PayloadError("The unions have too many similar branches.")
+        }
+        for offset in matching.new.indices {
+            let candidate = (index + offset) % matching.new.count
+            try validator.spend(1)
+            guard !matching.visited.contains(candidate),
+                try compare(matching.old[index], matching.new[candidate]).isCompatible
+            else { continue }
+            matching.visited.insert(candidate)
+            if let partner = matching.partners[candidate],
+                try !augment(&matching, from: partner, depth: depth + 1)
+            {
+                continue
+            }
+            matching.partners[candidate] = index
+            return true
+        }
+        return false
+    }
+}

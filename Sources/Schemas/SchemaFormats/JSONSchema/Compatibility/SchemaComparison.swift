@@ -1,0 +1,224 @@
+internal import TextFormats
+
+/// Decides whether a reader's schema accepts everything that a writer's does, by the rules of Confluent's registry.
+///
+/// The rules compare keyword by keyword, so they reject some changes that are harmless. A recursive pair of subschemas
+/// is assumed to be compatible while its own comparison is in progress. The methods throw if they exceed a limit.
+struct SchemaComparison {
+    static let depthMax = 150
+    /// The limit on the memory of the remembered differences. Each pair of subschemas has its own copies.
+    private static let resultBytesMax = 64 << 20
+
+    let schemas: SchemaPair
+    let policy: CompatibilityPolicy
+    /// Matches property names against patterns, and holds the step limit of the comparison.
+    var validator: Validator
+    private var results: [[Facet]: Differences] = [:]
+    /// The keys of the compatible results, in the order in which their comparisons started.
+    private var compatibleKeys: [[Facet]] = []
+    private var depth = 0
+    private var resultBytes = 0
+
+    init(_ schemas: SchemaPair, policy: CompatibilityPolicy) {
+        (self.schemas, self.policy) = (schemas, policy)
+        validator = Validator(schemas.reader, stepsMax: 3_000_000)
+    }
+
+    mutating func compare(_ writer: Facet, _ reader: Facet) throws(PayloadError) -> Differences {
+        try validator.spend(10)
+        let key = [writer, reader]
+        if let known = results[key] { return known }
+        guard depth < Self.depthMax else {
+            throw PayloadError("The schemas are nested too deeply.")
+        }
+        depth += 1
+        defer { depth -= 1 }
+        var found = Differences(writer: writer, reader: reader)
+        let mark = compatibleKeys.count
+        results[key] = found
+        compatibleKeys.append(key)
+        try compareFacets(&found)
+        resultBytes += found.size
+        guard resultBytes <= Self.resultBytesMax else {
+            throw PayloadError("The schemas have too many differences.")
+        }
+        if !found.isCompatible {
+            // The compatible results since `mark` may rest on the assumption that this pair is compatible.
+            for stale in compatibleKeys[mark...] { results[stale] = nil }
+            compatibleKeys.removeSubrange(mark...)
+        }
+        results[key] = found
+        return found
+    }
+
+    /// Compares a subschema of each side of `parent`. An absent subschema accepts anything.
+    mutating func compare(_ writer: NodeID?, _ reader: NodeID?, in parent: Differences)
+        throws(PayloadError) -> Differences
+    {
+        try compare(
+            schemas.facet(writer, parent.writer.side), schemas.facet(reader, parent.reader.side))
+    }
+
+    private mutating func compareFacets(_ found: inout Differences) throws(PayloadError) {
+        let (writer, reader) = (found.writer, found.reader)
+        switch (writer.kind, reader.kind) {
+        case (.nothing, _), (_, .anything): return
+        case _ where writer.criterion != nil || reader.criterion != nil:
+            try compareCombinations(&found)
+        case (.type(let old), .type(let new))
+        where old == new || Set([old, new]) == [.integer, .number]:
+            try compareKeywords(from: old, to: new, &found)
+        case (.values(let old), .values(let new)):
+            try compareValues(
+                schemas[writer].keywords.allowedValues[old],
+                schemas[reader].keywords.allowedValues[new], &found)
+        case (.not, .not):
+            let (old, new) = (schemas[writer].keywords.not, schemas[reader].keywords.not)
+            guard
+                try !compare(schemas.facet(new, reader.side), schemas.facet(old, writer.side))
+                    .isCompatible
+            else { return }
+            found.add(
+                "NOT_TYPE_EXTENDED", at: "not",
+                "has a `not` that excludes more in the reader's schema",
+                fix: "Exclude only what the other schema excludes.")
+        case (.condition, .condition):
+            found.add(
+                "CONDITION_CHANGED", at: "if",
+                "has a condition that rejects more in the reader's schema",
+                fix: "Keep `if`, `then` and `else` as they are.", severity: .warning)
+        default: found.addTypeChange()
+        }
+    }
+
+    private mutating func compareKeywords(
+        from old: InstanceType, to new: InstanceType, _ found: inout Differences
+    ) throws(PayloadError) {
+        let (writer, reader) = (schemas[found.writer], schemas[found.reader])
+        switch new {
+        case .null, .boolean: break
+        case .string:
+            found.compare(
+                writer.keywords.string ?? StringKeywords(),
+                reader.keywords.string ?? StringKeywords())
+        case .array:
+            try compare(
+                writer.keywords.comparedArray, reader.keywords.comparedArray,
+                &found)
+        case .object:
+            try compare(
+                writer.keywords.comparedObject, reader.keywords.comparedObject, &found)
+        case .integer, .number:
+            let bounds = [writer, reader].flatMap { $0.keywords.number?.bounds ?? [] }
+            try validator.spend(bounds.reduce(0) { $0 + $1.value.digits.count } / 16)
+            found.compare(
+                writer.keywords.number ?? NumberKeywords(),
+                reader.keywords.number ?? NumberKeywords())
+            guard old == .number, new == .integer else { return }
+            found.add(
+                "TYPE_NARROWED",
+                "is a number in the writer's schema and an integer in the reader's",
+                fix: "Keep the type `number`.")
+        }
+    }
+
+    private mutating func compareValues(
+        _ old: AllowedValues, _ new: AllowedValues, _ found: inout Differences
+    ) throws(PayloadError) {
+        var missing: [JSONValue] = []
+        for value in old.values where !new.keys.contains(try validator.key(of: value)) {
+            missing.append(value)
+        }
+        guard let first = missing.first else { return }
+        try validator.spend(
+            min(new.keys.count, old.keys.count) + new.keyBytes / Validator.instructionsPerStep)
+        found.add(
+            new.keys.isSubset(of: old.keys) ? "ENUM_ARRAY_NARROWED" : "ENUM_ARRAY_CHANGED",
+            at: "enum",
+            "may be \(first.text().prefix(80)) in the writer's schema, but not in the reader's",
+            fix: "Keep all values in the `enum`.")
+    }
+}
+
+extension Keywords {
+    /// Whether no other subschema applies to the same value. The `unevaluated` keywords then act like the `additional`
+    /// ones.
+    private var isSelfContained: Bool {
+        references.isEmpty && allOf == nil && anyOf == nil && oneOf == nil && condition == nil
+    }
+
+    fileprivate var comparedArray: ArrayKeywords {
+        var array = array ?? ArrayKeywords()
+        if isSelfContained, array.contains == nil { array.rest = array.rest ?? array.unevaluated }
+        return array
+    }
+
+    fileprivate var comparedObject: ObjectKeywords {
+        var object = object ?? ObjectKeywords()
+        if isSelfContained, object.dependentSchemas.isEmpty {
+            object.additional = object.additional ?? object.unevaluated
+        }
+        return object
+    }
+}
+
+extension Differences {
+    mutating func addTypeChange() {
+        add(
+            "TYPE_CHANGED",
+            "has \(writer.description) in the writer's schema and \(reader.description) in the reader's",
+            fix: "Accept both forms with `anyOf`, or add a property with a new name.")
+    }
+
+    /// Reports a lower or an upper bound that the reader adds or tightens. `kind` is the keyword in Confluent's
+    /// notation.
+    mutating func compareBound<Bound: Comparable>(
+        _ keyword: String, kind: String, _ old: Bound?, _ new: Bound?
+    ) {
+        guard let new else { return }
+        let isLower = kind.contains("MIN")
+        guard let old else {
+            return add(
+                "\(kind)_ADDED", at: keyword, "has a `\(keyword)` only in the reader's schema",
+                fix: "Remove `\(keyword)`.")
+        }
+        guard isLower ? new > old : new < old else { return }
+        add(
+            "\(kind)_\(isLower ? "INCREASED" : "DECREASED")", at: keyword,
+            "has a \(isLower ? "higher" : "lower") `\(keyword)` in the reader's schema",
+            fix: "Keep or loosen `\(keyword)`.")
+    }
+
+    fileprivate mutating func compare(_ old: StringKeywords, _ new: StringKeywords) {
+        compareBound("maxLength", kind: "MAX_LENGTH", old.maxLength, new.maxLength)
+        compareBound("minLength", kind: "MIN_LENGTH", old.minLength, new.minLength)
+        guard let pattern = new.pattern,
+            old.pattern?.text.utf8.elementsEqual(pattern.text.utf8) != true
+        else { return }
+        add(
+            old.pattern == nil ? "PATTERN_ADDED" : "PATTERN_CHANGED", at: "pattern",
+            "must match a pattern of the reader's schema that the writer's does not have",
+            fix: "Keep the pattern, or remove it.")
+    }
+
+    fileprivate mutating func compare(_ old: NumberKeywords, _ new: NumberKeywords) {
+        compareBound("maximum", kind: "MAXIMUM", old.maximum?.value, new.maximum?.value)
+        compareBound("minimum", kind: "MINIMUM", old.minimum?.value, new.minimum?.value)
+        compareBound(
+            "exclusiveMaximum", kind: "EXCLUSIVE_MAXIMUM", old.exclusiveMaximum?.value,
+            new.exclusiveMaximum?.value)
+        compareBound(
+            "exclusiveMinimum", kind: "EXCLUSIVE_MINIMUM", old.exclusiveMinimum?.value,
+            new.exclusiveMinimum?.value)
+        guard let divisor = new.multipleOf,
+            old.multipleOf?.value.isMultiple(of: divisor.value) != true
+        else { return }
+        let change =
+            old.multipleOf.map { divisor.value.isMultiple(of: $0.value) ? "EXPANDED" : "CHANGED" }
+            ?? "ADDED"
+        add(
+            "MULTIPLE_OF_\(change)", at: "multipleOf",
+            "must be a multiple of \(divisor.written.text.prefix(80)) only in the reader's schema",
+            fix: "Remove `multipleOf`, or use a divisor of the other schema's value.")
+    }
+}

@@ -1,0 +1,213 @@
+internal import Bytes
+internal import Model
+internal import Patterns
+internal import TextFormats
+
+/// Builds a `SchemaGraph` from JSON documents. It compiles the subschemas first, and then resolves the references that
+/// validation can reach.
+struct SchemaCompiler {
+    /// The maximum size in bytes of a schema together with the references that it uses.
+    static let sizeMax = 4 << 20
+    static let nodesMax = 50_000
+    /// The maximum length in bytes of an address or of the pointer to a subschema.
+    static let locationLengthMax = 2_048
+    /// The limit on pattern instructions and on the members that pointers pass.
+    static let workMax = 20_000_000
+
+    /// A document, or a subschema with an `$id`.
+    struct Resource {
+        let uri: String
+        let json: JSONValue
+        let location: String
+        var draft: Draft
+        /// False if the meta-schema omits the validation vocabulary.
+        var validates = true
+        var anchors: [String: NodeID] = [:]
+        var dynamicAnchors: [String: NodeID] = [:]
+    }
+
+    /// Whether a keyword with an invalid value is an error. Otherwise it is ignored.
+    let isStrict: Bool
+    var nodes = [Keywords()]
+    var resources: [Resource] = []
+    var resourcesByURI: [String: Int] = [:]
+    var nodesByLocation: [Identifier: NodeID] = [:]
+    /// The texts of the references that have not been compiled, by name.
+    var documents: [String: String]
+    var hasUnevaluatedKeywords = false
+    /// The size in bytes of the values that were compiled because a pointer leads to them. They may overlap.
+    var pointerTargetsSize = 0
+    private(set) var work = 0
+    private var size = 0
+    /// A base address is written once but is hashed for each reference, and percent-encoding hides combining marks from
+    /// the JSON parser. Each use of an address or an anchor is therefore charged.
+    private var normalization = UnicodeNormalizationBudget()
+    private var patterns: [Identifier: SchemaPattern] = [:]
+
+    init(references: [ResolvedReference], isStrict: Bool) {
+        documents = Dictionary(references.map { (URIReference.split($0.name).address, $0.text) }) {
+            _, last in last
+        }
+        self.isStrict = isStrict
+    }
+
+    mutating func parse(_ text: String) throws(SchemaError) -> JSONValue {
+        size += text.utf8.count
+        guard size <= Self.sizeMax else {
+            throw SchemaError("the schema and its references are larger than \(Self.sizeMax) bytes")
+        }
+        do {
+            return try JSONValue(parsing: text, options: .init(depthMax: 128))
+        } catch {
+            throw SchemaError(
+                "line \(error.line), column \(error.column): not JSON: \(error.reason)")
+        }
+    }
+
+    mutating func spend(_ steps: Int) throws(SchemaError) {
+        work += steps
+        if SchemaCancellation.isCancelled {
+            // A stored schema's invalid keywords are ignored, unless the work limit is exceeded.
+            work = Self.workMax + 1
+            throw SchemaError(SchemaCancellation.message)
+        }
+        guard work <= Self.workMax else {
+            throw SchemaError("the schema has too many patterns or references")
+        }
+    }
+
+    /// Compiles a document. Its draft is `draft` unless it has a `$schema`.
+    mutating func addDocument(_ json: JSONValue, name: String, draft: Draft) throws(SchemaError)
+        -> NodeID
+    {
+        var resource = Resource(
+            uri: URIReference.resolve(name, against: ""), json: json, location: name + "#",
+            draft: draft)
+        try applyMetaSchema(to: &resource)
+        resources.append(resource)
+        for uri in [name, resource.uri] {
+            resourcesByURI[uri] = resourcesByURI[uri] ?? resources.count - 1
+        }
+        return try add(json, at: resource.location, resource: resources.count - 1)
+    }
+
+    private mutating func applyMetaSchema(to resource: inout Resource) throws(SchemaError) {
+        guard let uri = resource.json["$schema"]?.string else { return }
+        resource.draft = Draft(uri: uri) ?? resource.draft
+        guard let text = documents[uri] else { return }
+        let metaSchema = try parse(text)
+        resource.draft = metaSchema["$schema"]?.string.flatMap(Draft.init) ?? resource.draft
+        resource.validates =
+            metaSchema["$vocabulary"]?.members?.contains { $0.name.hasSuffix("/validation") }
+            != false
+    }
+
+    /// Compiles a subschema.
+    mutating func add(_ json: JSONValue, at location: String, resource: Int) throws(SchemaError)
+        -> NodeID
+    {
+        guard nodes.count < Self.nodesMax else {
+            throw SchemaError("the schema has more than \(Self.nodesMax) subschemas")
+        }
+        guard location.utf8.count <= Self.locationLengthMax else {
+            throw SchemaError(
+                "the path to a subschema is longer than \(Self.locationLengthMax) bytes")
+        }
+        guard json.bool != nil || json.members != nil else {
+            throw SchemaError("\(location): a schema must be an object or a boolean")
+        }
+        try spend(1)
+        let id = nodes.count
+        nodes.append(Keywords())
+        nodesByLocation[Identifier(location)] = id
+        let source = KeywordSource(json, location: location)
+        let resource = try identify(id, source, json: json, enclosing: resource)
+        var keywords = Keywords(
+            location: location, resource: resource, draft: resources[resource].draft)
+        keywords.rejectsEverything = json.bool == false
+        try read(source, into: &keywords)
+        nodes[id] = keywords
+        return id
+    }
+
+    /// Registers the `$id` and the anchors of a subschema, and returns its resource.
+    private mutating func identify(
+        _ node: NodeID, _ source: KeywordSource, json: JSONValue, enclosing: Int
+    ) throws(SchemaError) -> Int {
+        // A copy of the whole resource would duplicate its anchors at each change.
+        let parent = (
+            uri: resources[enclosing].uri, location: resources[enclosing].location,
+            draft: resources[enclosing].draft, validates: resources[enclosing].validates
+        )
+        var index = enclosing
+        // Until draft 7, `$ref` hides its siblings.
+        let isHidden = parent.draft <= .draft7 && source["$ref"] != nil
+        if !isHidden, let id = source[parent.draft == .draft4 ? "id" : "$id"]?.string {
+            let (address, anchor) = URIReference.split(id)
+            try checkAddress(anchor)
+            if !address.isEmpty {
+                let uri = try resolve(address, in: enclosing)
+                var resource = Resource(
+                    uri: uri, json: json, location: source.location, draft: parent.draft)
+                resource.validates = parent.validates
+                try applyMetaSchema(to: &resource)
+                index = resources.count
+                resources.append(resource)
+                // The `$id` of a document replaces its name as the base, and takes over that name.
+                let isDocument = source.location == parent.location
+                if isDocument { resourcesByURI[parent.uri] = index }
+                if isDocument || resourcesByURI[uri] == nil { resourcesByURI[uri] = index }
+            }
+            if !anchor.isEmpty { resources[index].anchors[anchor] = node }
+        }
+        guard resources[index].draft >= .draft2019 else { return index }
+        if let anchor = source["$anchor"]?.string { resources[index].anchors[anchor] = node }
+        if let anchor = source["$dynamicAnchor"]?.string {
+            try checkAddress(anchor)
+            resources[index].anchors[anchor] = node
+            resources[index].dynamicAnchors[anchor] = node
+        }
+        if source["$recursiveAnchor"]?.bool == true, source.location == resources[index].location {
+            resources[index].dynamicAnchors[""] = node
+        }
+        return index
+    }
+
+    mutating func resolve(_ address: String, in resource: Int) throws(SchemaError) -> String {
+        let uri = URIReference.resolve(address, against: resources[resource].uri)
+        try checkAddress(uri)
+        return uri
+    }
+
+    /// Throws if an address, a pointer or an anchor would be too expensive to hash and to compare.
+    mutating func checkAddress(_ text: String) throws(SchemaError) {
+        guard text.utf8.count <= Self.locationLengthMax else {
+            throw SchemaError("an address is longer than \(Self.locationLengthMax) bytes")
+        }
+        try spend(text.utf8.count)
+        guard normalization.charge(text) else {
+            throw SchemaError(
+                "the addresses have too many combining marks or other non-ASCII characters")
+        }
+    }
+
+    mutating func pattern(_ text: String, at location: String) throws(SchemaError) -> SchemaPattern
+    {
+        if let pattern = patterns[Identifier(text)] { return pattern }
+        // A short text such as `\p{L}` stands for hundreds of ranges of characters.
+        try spend(4_000 + 20 * min(text.utf8.count, SearchPattern.lengthMax))
+        let pattern: SchemaPattern
+        do {
+            pattern = SchemaPattern(text: text, compiled: try SearchPattern(text))
+        } catch {
+            // A pattern can fail at the memory limit, after as much work as the largest valid pattern needs.
+            try spend(40_000)
+            throw SchemaError(
+                "\(location): \"\(text.prefix(80))\" is not a valid regular expression: \(error)")
+        }
+        try spend(
+            min(pattern.compiled.size * 20, 200_000) + (pattern.compiled.isLarge ? 40_000 : 0))
+        patterns[Identifier(text)] = pattern
+        return pattern
+    }
+}

@@ -1,0 +1,109 @@
+public import TextFormats
+
+/// A JSON schema of draft 4, 6, 7, 2019-09 or 2020-12. A schema without `$schema` is read as draft 7.
+///
+/// A payload is JSON text in UTF-8.
+public struct JSONSchema: ParsedSchema {
+    public static let type = SchemaType.json
+
+    /// The schema as it was written.
+    public let document: JSONValue
+    /// The schema's references, with which a caller can resolve a `$ref` in `document`.
+    public let references: [ResolvedReference]
+    private let graph: SchemaGraph
+
+    /// Parses a schema. A `$ref` must point into the schema or into one of `references`. Nothing is ever fetched.
+    public init(parsing text: String, references: [ResolvedReference] = [], isNew: Bool = true)
+        throws(SchemaError)
+    {
+        var compiler = SchemaCompiler(references: references, isStrict: isNew)
+        document = try compiler.parse(text)
+        self.references = references
+        let root = try compiler.addDocument(document, name: "", draft: .draft7)
+        graph = try compiler.link(root: root)
+    }
+
+    public var canonicalText: String { document.text() }
+
+    public var normalizedText: String { Self.sortingMembers(of: document).text() }
+
+    public var fullName: String? { document["title"]?.string }
+
+    public func text(format: String) -> String? { nil }
+
+    /// Throws if the schema rejects `value`, or if the validation exceeds its step limit.
+    public func validate(_ value: JSONValue) throws(PayloadError) {
+        var validator = Validator(graph)
+        guard let violation = try validator.validate(value, against: graph.root) else { return }
+        let path = violation.reversedPath.reversed().map {
+            "/" + JSONPointer.escape(String($0.prefix(80)))
+        }.joined()
+        let location = graph.nodes[violation.node].keywords.location
+        throw PayloadError(
+            "The value\(path.isEmpty ? "" : " at \(path)") \(violation.problem) (schema \(location))."
+        )
+    }
+
+    public func incompatibilities(reading writer: Self, policy: CompatibilityPolicy)
+        -> [Incompatibility]
+    {
+        let schemas = SchemaPair(writer: writer.graph, reader: graph)
+        var comparison = SchemaComparison(schemas, policy: policy)
+        let found: Differences
+        do {
+            found = try comparison.compare(
+                schemas.facet(writer.graph.root, .writer), schemas.facet(graph.root, .reader))
+        } catch {
+            let tooComplex = Incompatibility(
+                kind: "COMPARISON_LIMIT_EXCEEDED", path: "#/",
+                description: "The schemas are too complex to compare.",
+                suggestion:
+                    "Simplify the unions and patterns, or set the subject's compatibility level to NONE."
+            )
+            return [tooComplex]
+        }
+        var search = ExampleSearch(schemas)
+        return (found.isCompatible ? found.warnings : found.errors).compactMap { difference in
+            let example = search.example(for: difference)
+            guard difference.severity == .error || example != nil else { return nil }
+            let facet =
+                difference.reader.node == SchemaGraph.anything
+                ? difference.writer : difference.reader
+            let path =
+                schemas[facet].keywords.location + (difference.keyword.map { "/" + $0 } ?? "")
+            return Incompatibility(
+                kind: difference.kind, path: path == "#" ? "#/" : path,
+                description: "\(difference.subject) \(difference.problem).",
+                example: example?.text(), suggestion: difference.fix, severity: difference.severity)
+        }
+    }
+
+    /// Parses a payload. Like Confluent's deserializer with its default settings, it does not validate the value.
+    public func decode(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue {
+        guard let text = String(validating: payload, as: UTF8.self) else {
+            throw PayloadError("The payload is not valid UTF-8.")
+        }
+        do {
+            return try JSONValue(parsing: text)
+        } catch {
+            throw PayloadError("The payload is \(error).")
+        }
+    }
+
+    /// Validates `value` and returns its text.
+    public func encode(_ value: JSONValue) throws(PayloadError) -> [UInt8] {
+        try validate(value)
+        return Array(value.text().utf8)
+    }
+
+    public func checkReadable(payload: ArraySlice<UInt8>, writer: Self) throws(PayloadError) {
+        try validate(try decode(payload: payload))
+    }
+
+    private static func sortingMembers(of json: JSONValue) -> JSONValue {
+        if let elements = json.array { return .array(elements.map(sortingMembers)) }
+        guard let members = json.members else { return json }
+        return .object(
+            members.sortedByName.map { .init(name: $0.name, value: sortingMembers(of: $0.value)) })
+    }
+}

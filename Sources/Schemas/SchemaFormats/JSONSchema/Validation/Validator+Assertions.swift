@@ -1,0 +1,122 @@
+internal import Patterns
+internal import TextFormats
+
+extension Validator {
+    /// Checks the keywords that contain no subschema and apply to the instance as a whole. Returns the problem, if any.
+    mutating func checkAssertions(_ node: SchemaNode, _ instance: JSONValue) throws(PayloadError)
+        -> String?
+    {
+        guard !node.keywords.rejectsEverything else { return "is not allowed" }
+        if node.keywords.isMetaSchema {
+            return try checkSchema(instance, draft: node.keywords.draft)
+        }
+        if let number = instance.number { try spend(number.text.utf8.count / 16) }
+        if let types = node.keywords.types,
+            !types.contains(where: { Self.is(instance, $0, draft: node.keywords.draft) })
+        {
+            return "is not of type \(types.map(\.rawValue).joined(separator: " or "))"
+        }
+        for allowed in node.keywords.allowedValues
+        where !allowed.keys.contains(try key(of: instance)) {
+            return "is not one of the allowed values"
+        }
+        if let number = instance.number, let keywords = node.keywords.number {
+            return Self.check(ExactNumber(number), keywords)
+        }
+        if let text = instance.string, let keywords = node.keywords.string {
+            return try check(text, keywords)
+        }
+        return nil
+    }
+
+    mutating func key(of instance: JSONValue) throws(PayloadError) -> InstanceKey {
+        let key = InstanceKey(instance)
+        try spend(1 + key.bytes.count / 16)
+        return key
+    }
+
+    mutating func matches(_ text: String, _ pattern: SchemaPattern) throws(PayloadError) -> Bool {
+        let instructions = pattern.compiled.steps(forLength: text.utf8.count)
+        try spend(1 + instructions / (patternDiscount * Self.instructionsPerStep))
+        do {
+            return try pattern.compiled.occurs(in: text)
+        } catch {
+            throw PayloadError(
+                "The pattern \"\(pattern.text.prefix(80))\" needs backtracking, and exceeds its limit for this value."
+            )
+        }
+    }
+
+    /// Returns the problem if `count` is outside the bounds.
+    static func check(count: Int, of unit: String, _ minimum: Int?, _ maximum: Int?) -> String? {
+        if let minimum, count < minimum { return "has fewer than \(minimum) \(unit)" }
+        if let maximum, count > maximum { return "has more than \(maximum) \(unit)" }
+        return nil
+    }
+
+    private static func `is`(_ instance: JSONValue, _ type: InstanceType, draft: Draft) -> Bool {
+        switch instance {
+        case .null: type == .null
+        case .bool: type == .boolean
+        case .string: type == .string
+        case .array: type == .array
+        case .object: type == .object
+        case .number(let number):
+            // Draft 4 does not count 1.0 as an integer.
+            type == .number
+                || type == .integer
+                    && (!number.text.utf8.contains { ".eE".utf8.contains($0) }
+                        || draft > .draft4 && ExactNumber(number).isInteger)
+        }
+    }
+
+    private static func check(_ number: ExactNumber, _ keywords: NumberKeywords) -> String? {
+        func text(_ bound: NumericBound) -> Substring { bound.written.text.prefix(80) }
+        if let bound = keywords.minimum, number < bound.value {
+            return "is less than \(text(bound))"
+        }
+        if let bound = keywords.maximum, number > bound.value {
+            return "is greater than \(text(bound))"
+        }
+        if let bound = keywords.exclusiveMinimum, number <= bound.value {
+            return "is not greater than \(text(bound))"
+        }
+        if let bound = keywords.exclusiveMaximum, number >= bound.value {
+            return "is not less than \(text(bound))"
+        }
+        if let bound = keywords.multipleOf, !number.isMultiple(of: bound.value) {
+            return "is not a multiple of \(text(bound))"
+        }
+        return nil
+    }
+
+    private mutating func check(_ text: String, _ keywords: StringKeywords) throws(PayloadError)
+        -> String?
+    {
+        try spend(text.utf8.count / Self.instructionsPerStep)
+        let length = text.unicodeScalars.count
+        if let problem = Self.check(
+            count: length, of: "characters", keywords.minLength, keywords.maxLength)
+        {
+            return problem
+        }
+        guard let pattern = keywords.pattern, try !matches(text, pattern) else { return nil }
+        return "does not match the pattern \"\(pattern.text.prefix(80))\""
+    }
+
+    /// Stands in for a reference to a meta-schema: an instance is valid if it compiles.
+    private mutating func checkSchema(_ instance: JSONValue, draft: Draft) throws(PayloadError)
+        -> String?
+    {
+        _ = try key(of: instance)
+        var compiler = SchemaCompiler(references: [], isStrict: true)
+        var problem: String?
+        do {
+            _ = try compiler.addDocument(instance, name: "", draft: draft)
+        } catch {
+            problem = "is not a valid schema (\(error))"
+        }
+        try spend(compiler.work / 16 + 16 * compiler.nodes.count)
+        return problem
+    }
+}

@@ -1,0 +1,116 @@
+internal import Model
+internal import TextFormats
+
+extension Validator {
+    mutating func validate(_ items: [JSONValue], against id: NodeID, _ evaluated: inout Evaluated)
+        throws(PayloadError) -> Violation?
+    {
+        guard let keywords = graph.nodes[id].keywords.array else { return nil }
+        if let problem = try checkItemsTogether(items, keywords, id: id, &evaluated) {
+            return Violation(node: id, problem: problem)
+        }
+        for (index, item) in items.enumerated() {
+            let declared = index < keywords.prefix.count ? keywords.prefix[index] : keywords.rest
+            guard let schema = declared ?? (evaluated.contains(index) ? nil : keywords.unevaluated)
+            else { continue }
+            if let violation = try validate(item, against: schema) {
+                return violation.inside("\(index)")
+            }
+            if graph.hasUnevaluatedKeywords { evaluated.insert(index) }
+        }
+        return nil
+    }
+
+    private mutating func checkItemsTogether(
+        _ items: [JSONValue], _ keywords: ArrayKeywords, id: NodeID, _ evaluated: inout Evaluated
+    ) throws(PayloadError) -> String? {
+        try spend(items.count / 16)
+        if let problem = Self.check(
+            count: items.count, of: "items", keywords.minItems, keywords.maxItems)
+        {
+            return problem
+        }
+        var seen: Set<InstanceKey> = []
+        for item in items where keywords.requiresUniqueItems {
+            guard seen.insert(try key(of: item)).inserted else { return "has duplicate items" }
+        }
+        guard let contains = keywords.contains else { return nil }
+        var matching: [Int] = []
+        for (index, item) in items.enumerated() where try validate(item, against: contains) == nil {
+            matching.append(index)
+        }
+        if graph.nodes[id].keywords.draft >= .draft2020 { evaluated.formUnion(matching) }
+        return Self.check(
+            count: matching.count, of: "items that match contains", keywords.minContains ?? 1,
+            keywords.maxContains)
+    }
+
+    mutating func validate(object: JSONValue, against id: NodeID, _ evaluated: inout Evaluated)
+        throws(PayloadError) -> Violation?
+    {
+        guard let keywords = graph.nodes[id].keywords.object, let members = object.members else {
+            return nil
+        }
+        try spend(
+            members.reduce(keywords.dependentSchemas.count) {
+                $0 + 1 + $1.name.utf8.count / Self.instructionsPerStep
+            })
+        let names = Set(members.map { Identifier($0.name) })
+        if let problem = try checkNames(names, keywords) {
+            return Violation(node: id, problem: problem)
+        }
+        for (name, schema) in keywords.dependentSchemas where names.contains(name) {
+            if let violation = try apply(schema, to: object, &evaluated) { return violation }
+        }
+        for (index, member) in members.enumerated() {
+            if let schema = keywords.names,
+                try validate(.string(member.name), against: schema) != nil
+            {
+                return Violation(node: schema, problem: "has a name that propertyNames rejects")
+                    .inside(member.name)
+            }
+            var schemas = try declaredSchemas(ofProperty: Identifier(member.name), in: keywords)
+            if schemas.isEmpty,
+                let fallback = keywords.additional
+                    ?? (evaluated.contains(index) ? nil : keywords.unevaluated)
+            {
+                schemas = [fallback]
+            }
+            for schema in schemas {
+                if let violation = try validate(member.value, against: schema) {
+                    return violation.inside(member.name)
+                }
+                if graph.hasUnevaluatedKeywords { evaluated.insert(index) }
+            }
+        }
+        return nil
+    }
+
+    /// Returns the schemas that `properties` and `patternProperties` have for a name.
+    mutating func declaredSchemas(ofProperty name: Identifier, in keywords: ObjectKeywords)
+        throws(PayloadError) -> [NodeID]
+    {
+        var schemas = keywords.propertiesByName[name].map { [$0] } ?? []
+        for (pattern, schema) in keywords.patterns where try matches(name.text, pattern) {
+            schemas.append(schema)
+        }
+        return schemas
+    }
+
+    private mutating func checkNames(_ names: Set<Identifier>, _ keywords: ObjectKeywords)
+        throws(PayloadError) -> String?
+    {
+        let dependents = keywords.dependentRequired.filter { names.contains($0.name) }.flatMap(
+            \.required)
+        let required = keywords.required + dependents
+        try spend(
+            required.reduce(keywords.dependentRequired.count) {
+                $0 + 1 + $1.utf8.count / Self.instructionsPerStep
+            })
+        if let missing = required.first(where: { !names.contains($0) }) {
+            return "lacks the required property \"\(missing.text.prefix(80))\""
+        }
+        return Self.check(
+            count: names.count, of: "properties", keywords.minProperties, keywords.maxProperties)
+    }
+}

@@ -1,0 +1,147 @@
+internal import TextFormats
+
+/// The first reason why an instance does not match a schema.
+struct Violation {
+    let node: NodeID
+    /// The predicate of a sentence about the instance, such as "is less than 3".
+    let problem: String
+    /// The member names and item indexes from the offending value up to the validated instance.
+    var reversedPath: [String] = []
+
+    func inside(_ segment: String) -> Violation {
+        Violation(node: node, problem: problem, reversedPath: reversedPath + [segment])
+    }
+}
+
+/// Validates instances against a `SchemaGraph`. `format` and the content keywords are annotations, and have no effect.
+///
+/// Its methods return a `Violation` for an invalid instance, and throw if they exceed a limit. A schema of a few
+/// hundred bytes can otherwise take exponential time.
+struct Validator {
+    static let depthMax = 256
+    /// The number of pattern instructions, or of bytes compared, that count as one step.
+    static let instructionsPerStep = 256
+
+    /// The positions of the items or members that a keyword has evaluated.
+    typealias Evaluated = Set<Int>
+
+    let graph: SchemaGraph
+    /// The factor by which the worst case of a pattern is discounted.
+    let patternDiscount: Int
+    private var remainingSteps: Int
+    /// The resource of each schema that is being evaluated, outermost first.
+    private var dynamicScope: [Int] = []
+
+    /// Creates a validator for records. They may contain long strings, for which RE2 almost always runs an automaton
+    /// with one step per byte.
+    init(_ graph: SchemaGraph) {
+        (self.graph, remainingSteps, patternDiscount) = (graph, 2_000_000, 16)
+    }
+
+    /// Creates a validator for a compatibility check. That runs on the server, so patterns count with their worst case.
+    init(_ graph: SchemaGraph, stepsMax: Int) {
+        (self.graph, remainingSteps, patternDiscount) = (graph, stepsMax, 1)
+    }
+
+    mutating func spend(_ steps: Int) throws(PayloadError) {
+        // The check for cancellation runs once in every 256 steps.
+        let checksCancellation = remainingSteps >> 8 != (remainingSteps - steps) >> 8
+        remainingSteps -= steps
+        if checksCancellation, SchemaCancellation.isCancelled {
+            remainingSteps = -1
+            throw PayloadError(SchemaCancellation.message)
+        }
+        guard remainingSteps >= 0 else {
+            throw PayloadError("Validating the value against the schema takes too many steps.")
+        }
+    }
+
+    mutating func validate(_ instance: JSONValue, against id: NodeID) throws(PayloadError)
+        -> Violation?
+    {
+        var evaluated = Evaluated()
+        return try apply(id, to: instance, &evaluated)
+    }
+
+    /// Evaluates a schema. If the instance is valid, it adds the children that the schema evaluated to `evaluated`.
+    mutating func apply(_ id: NodeID, to instance: JSONValue, _ evaluated: inout Evaluated)
+        throws(PayloadError) -> Violation?
+    {
+        try spend(1)
+        guard dynamicScope.count < Self.depthMax else {
+            throw PayloadError("Validation applies schemas more than \(Self.depthMax) levels deep.")
+        }
+        let node = graph.nodes[id]
+        dynamicScope.append(node.keywords.resource)
+        defer { dynamicScope.removeLast() }
+        if let problem = try checkAssertions(node, instance) {
+            return Violation(node: id, problem: problem)
+        }
+        var own = Evaluated()
+        if let violation = try applySubschemas(id, to: instance, &own) { return violation }
+        if let items = instance.array, let violation = try validate(items, against: id, &own) {
+            return violation
+        }
+        if instance.members != nil,
+            let violation = try validate(object: instance, against: id, &own)
+        {
+            return violation
+        }
+        try spend(own.count / 8)
+        evaluated.formUnion(own)
+        return nil
+    }
+
+    private mutating func applySubschemas(
+        _ id: NodeID, to instance: JSONValue, _ evaluated: inout Evaluated
+    ) throws(PayloadError) -> Violation? {
+        let node = graph.nodes[id]
+        for reference in node.keywords.references {
+            // A dynamic reference searches each enclosing scope for its anchor.
+            try spend(
+                reference.dynamicAnchor.map { dynamicScope.count * (1 + $0.utf8.count / 64) / 8 }
+                    ?? 0)
+        }
+        for part in node.keywords.references.map(target) + (node.keywords.allOf ?? []) {
+            if let violation = try apply(part, to: instance, &evaluated) { return violation }
+        }
+        if let branches = node.keywords.anyOf {
+            let enough = graph.hasUnevaluatedKeywords ? branches.count : 1
+            guard try countMatches(branches, instance, upTo: enough, &evaluated) > 0 else {
+                return Violation(node: id, problem: "matches none of the schemas of anyOf")
+            }
+        }
+        if let branches = node.keywords.oneOf {
+            let count = try countMatches(branches, instance, upTo: 2, &evaluated)
+            guard count == 1 else {
+                return Violation(
+                    node: id,
+                    problem: "matches \(count == 0 ? "none" : "several") of the schemas of oneOf")
+            }
+        }
+        if let excluded = node.keywords.not, try validate(instance, against: excluded) == nil {
+            return Violation(node: id, problem: "matches the schema of not")
+        }
+        guard let condition = node.keywords.condition,
+            let branch = try apply(condition.if, to: instance, &evaluated) == nil
+                ? condition.then : condition.else
+        else { return nil }
+        return try apply(branch, to: instance, &evaluated)
+    }
+
+    private mutating func countMatches(
+        _ branches: [NodeID], _ instance: JSONValue, upTo limit: Int, _ evaluated: inout Evaluated
+    ) throws(PayloadError) -> Int {
+        var count = 0
+        for branch in branches where count < limit {
+            if try apply(branch, to: instance, &evaluated) == nil { count += 1 }
+        }
+        return count
+    }
+
+    private func target(of reference: Reference) -> NodeID {
+        guard let anchor = reference.dynamicAnchor else { return reference.target }
+        return dynamicScope.lazy.compactMap { graph.resources[$0][anchor] }.first
+            ?? reference.target
+    }
+}

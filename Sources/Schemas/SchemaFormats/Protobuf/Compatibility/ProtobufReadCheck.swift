@@ -1,0 +1,44 @@
+/// Compares a record as its writer's schema decodes it with the same record as a reader's schema decodes it.
+struct ProtobufReadCheck {
+    let writerTypes: ProtobufTypes
+    let readerTypes: ProtobufTypes
+
+    /// Throws if the reader has a field for a written value, but does not receive that value.
+    func compare(
+        _ written: ProtobufValue.Fields, as writer: ProtobufMessage,
+        with read: ProtobufValue.Fields, as reader: ProtobufMessage
+    ) throws(PayloadError) {
+        for (number, value) in written.sorted(by: { $0.key < $1.key }) {
+            guard let old = writer.field(number: number), let new = reader.field(number: number)
+            else { continue }
+            let (before, after) = (value.elements, read[number]?.elements ?? [])
+            var isPreserved = before.count == after.count
+            if let oldType = writerTypes.message(of: old),
+                let newType = readerTypes.message(of: new)
+            {
+                for (a, b) in zip(before, after) {
+                    try compare(a.fields, as: oldType, with: b.fields, as: newType)
+                }
+            } else if isPreserved {
+                isPreserved = before.elementsEqual(after) { Self.meaning($0) == Self.meaning($1) }
+            }
+            guard isPreserved else {
+                throw PayloadError(
+                    "The field \(writer.fullName).\(old.name) was written as \(old.typeDescription). Reading it as "
+                        + "\(new.typeDescription) \(new.name) loses or changes its value.")
+            }
+        }
+    }
+
+    /// Returns a form in which equal values of interchangeable types are equal.
+    private static func meaning(_ value: ProtobufValue) -> ProtobufValue {
+        switch value {
+        case .bool(let value): .uint(value ? 1 : 0)
+        case .int(let number): number < 0 ? value : .uint(UInt64(number))
+        case .string(let text): .bytes(Array(text.utf8))
+        case .float(let number): number.isNaN ? .string("NaN") : value
+        case .double(let number): number.isNaN ? .string("NaN") : value
+        case .uint, .bytes, .message, .list: value
+        }
+    }
+}

@@ -1,0 +1,152 @@
+internal import Bytes
+public import TextFormats
+
+/// A .proto file with its imports.
+///
+/// A payload starts with the *message indexes*, which select one of the file's messages. The binary encoding of that
+/// message follows.
+public struct ProtobufSchema: ParsedSchema {
+    public static let type = SchemaType.protobuf
+
+    /// The messages and enums of the file and of its imports.
+    public let types: ProtobufTypes
+    private let file: ProtobufFile
+    private let descriptor: [UInt8]
+
+    /// Parses .proto text in proto2 or proto3 syntax, or a `FileDescriptorProto` in Base64.
+    public init(parsing text: String, references: [ResolvedReference] = [], isNew: Bool = true)
+        throws(SchemaError)
+    {
+        let compiler = ProtobufCompiler()
+        for reference in references { try compiler.add(reference) }
+        // Clients that build a descriptor pool expect this file name from the registry.
+        let name = references.contains { $0.name == "default" } ? "default.proto" : "default"
+        (file, descriptor) = try compiler.compile(text, name: name)
+        types = compiler.types
+    }
+
+    /// The top-level messages in declaration order.
+    public var messages: [ProtobufMessage] { file.messages }
+
+    public var fullName: String? { file.messages.first?.fullName ?? file.enums.first?.fullName }
+
+    public var canonicalText: String { text(isNormalized: false, options: .canonical) }
+
+    public var normalizedText: String { text(isNormalized: true, options: .normalized) }
+
+    public func comparisonText(isNormalized: Bool) -> String {
+        text(isNormalized: isNormalized, options: .comparable)
+    }
+
+    private func text(isNormalized: Bool, options form: OptionRewriter.Form) -> String {
+        let rewriter = OptionRewriter(
+            form: form, extensionNames: types.extensionNames, scope: file.package)
+        return ProtobufPrinter(types: types, isNormalized: isNormalized, rewriter: rewriter).text(
+            of: file)
+    }
+
+    public func text(format: String) -> String? {
+        format == "serialized" ? SharedBytes(descriptor).base64 : nil
+    }
+
+    public func incompatibilities(reading writer: Self, policy: CompatibilityPolicy)
+        -> [Incompatibility]
+    {
+        ProtobufCompatibility.check(writer: (writer.file, writer.types), reader: (file, types))
+    }
+
+    // MARK: Payloads
+
+    /// Returns the type of a payload's message, and the fields that have a value.
+    public func decodeMessage(
+        payload: ArraySlice<UInt8>
+    ) throws(PayloadError) -> (message: ProtobufMessage, fields: ProtobufValue.Fields) {
+        let (message, bytes) = try splitIndexes(payload)
+        var codec = ProtobufCodec(types: types, payloadSize: bytes.count)
+        return (message, try codec.decode(bytes, as: message))
+    }
+
+    /// Returns the payload for a message that this file declares.
+    public func encode(_ fields: ProtobufValue.Fields, as message: ProtobufMessage)
+        throws(PayloadError) -> [UInt8]
+    {
+        guard let indexes = Self.indexes(of: message.fullName, in: file.messages) else {
+            throw PayloadError("The schema does not declare the message \(message.fullName).")
+        }
+        var writer = ProtobufWriter()
+        // A count of zero stands for the first message.
+        for number in indexes == [0] ? [0] : [indexes.count] + indexes {
+            writer.varint(Int64(number).zigZag)
+        }
+        return writer.bytes
+            + (try ProtobufCodec(types: types, payloadSize: 0).encode(fields, as: message))
+    }
+
+    public func decode(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue {
+        try decode(payload: payload, displaysDecimals: false)
+    }
+
+    /// Decodes a payload. If `displaysDecimals` is true, a `confluent.type.Decimal` appears as a number.
+    package func decode(payload: ArraySlice<UInt8>, displaysDecimals: Bool) throws(PayloadError)
+        -> JSONValue
+    {
+        let (message, fields) = try decodeMessage(payload: payload)
+        var printer = ProtobufJSONPrinter(
+            codec: ProtobufCodec(types: types, payloadSize: payload.count))
+        printer.displaysDecimals = displaysDecimals
+        return try printer.json(fields, as: message)
+    }
+
+    /// Returns the payload for the JSON mapping of the file's first message.
+    public func encode(_ value: JSONValue) throws(PayloadError) -> [UInt8] {
+        guard let first = file.messages.first else {
+            throw PayloadError("The schema declares no message.")
+        }
+        return try encode(json: value, as: first)
+    }
+
+    /// Returns the payload for the JSON mapping of a message that this file declares.
+    public func encode(json: JSONValue, as message: ProtobufMessage) throws(PayloadError) -> [UInt8]
+    {
+        let parser = ProtobufJSONParser(codec: ProtobufCodec(types: types, payloadSize: 0))
+        return try encode(try parser.fields(json, as: message), as: message)
+    }
+
+    public func checkReadable(payload: ArraySlice<UInt8>, writer: Self) throws(PayloadError) {
+        let (written, bytes) = try writer.splitIndexes(payload)
+        guard let message = types.message(named: written.fullName) else {
+            throw PayloadError(
+                "The record is a \(written.fullName), which the reader's schema does not declare.")
+        }
+        var codec = ProtobufCodec(types: types, payloadSize: bytes.count)
+        try ProtobufReadCheck(writerTypes: writer.types, readerTypes: types).compare(
+            try writer.decodeMessage(payload: payload).fields, as: written,
+            with: try codec.decode(bytes, as: message), as: message)
+    }
+
+    private func splitIndexes(_ payload: ArraySlice<UInt8>) throws(PayloadError) -> (
+        ProtobufMessage, ArraySlice<UInt8>
+    ) {
+        var reader = ProtobufReader(payload)
+        let count = Int64(zigZag: try reader.varint())
+        var (message, candidates) = (count == 0 ? file.messages.first : nil, file.messages)
+        for _ in 0..<max(count, 0) {
+            let index = Int64(zigZag: try reader.varint())
+            message = (0..<Int64(candidates.count)).contains(index) ? candidates[Int(index)] : nil
+            guard let message else { break }
+            candidates = message.messages.filter { !$0.isGenerated }
+        }
+        guard let message else {
+            throw PayloadError("The message indexes do not select a message of the schema.")
+        }
+        return (message, reader.rest)
+    }
+
+    private static func indexes(of fullName: String, in messages: [ProtobufMessage]) -> [Int]? {
+        for (index, message) in messages.lazy.filter({ !$0.isGenerated }).enumerated() {
+            if message.fullName == fullName { return [index] }
+            if let nested = indexes(of: fullName, in: message.messages) { return [index] + nested }
+        }
+        return nil
+    }
+}

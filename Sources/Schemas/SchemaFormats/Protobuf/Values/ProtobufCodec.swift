@@ -1,0 +1,189 @@
+internal import Bytes
+
+/// A limit on the work for one payload. Default values and long field names can make a small payload expensive.
+struct WorkBudget {
+    private var remaining: Int
+    private var normalization = UnicodeNormalizationBudget()
+
+    init(payloadSize: Int) { remaining = (8 << 20) + 64 * payloadSize }
+
+    /// Spends `cost` steps or bytes of output.
+    mutating func spend(_ cost: Int) throws(PayloadError) {
+        remaining -= cost
+        guard remaining >= 0 else {
+            throw PayloadError("The message expands to more than the size limit.")
+        }
+    }
+
+    /// Accounts for a string of the payload that is going to be compared or split as text.
+    mutating func spend(comparing text: String) throws(PayloadError) {
+        guard normalization.charge(text) else {
+            throw PayloadError("A type URL or a field mask has too many combining marks.")
+        }
+    }
+
+    static func checkDepth(_ depth: Int) throws(PayloadError) {
+        guard depth <= ProtobufReader.depthMax else {
+            throw PayloadError(
+                "Messages are nested more than \(ProtobufReader.depthMax) levels deep.")
+        }
+    }
+}
+
+/// Converts between Protobuf's binary encoding and `ProtobufValue`.
+///
+/// As in the official libraries, the decoder skips unknown fields and fields with another wire type, and merges
+/// repeated occurrences of a message field.
+struct ProtobufCodec {
+    let types: ProtobufTypes
+    var budget: WorkBudget
+
+    init(types: ProtobufTypes, payloadSize: Int) {
+        self.types = types
+        budget = WorkBudget(payloadSize: payloadSize)
+    }
+
+    mutating func decode(
+        _ bytes: ArraySlice<UInt8>, as message: ProtobufMessage, depth: Int = 0
+    ) throws(PayloadError) -> ProtobufValue.Fields {
+        var fields: ProtobufValue.Fields = [:]
+        try merge(bytes, into: &fields, as: message, depth: depth)
+        return fields
+    }
+
+    private mutating func merge(
+        _ bytes: ArraySlice<UInt8>, into fields: inout ProtobufValue.Fields,
+        as message: ProtobufMessage, depth: Int
+    ) throws(PayloadError) {
+        try WorkBudget.checkDepth(depth)
+        var reader = ProtobufReader(bytes)
+        while let (number, wire) = try reader.field() {
+            guard let field = message.field(number: number) else { continue }
+            // Removing the value first keeps its storage uniquely referenced.
+            var current = fields.removeValue(forKey: number)
+            if field.label == .repeated {
+                var list = current?.elements ?? []
+                current = nil
+                list += try elements(wire, of: field, depth: depth)
+                fields[number] = list.isEmpty ? nil : .list(list)
+                continue
+            }
+            try budget.spend(current?.fields.count ?? 0)
+            let value = try value(
+                wire, of: field, mergingInto: current?.fields ?? [:], depth: depth)
+            if value != nil, let oneof = field.oneof {
+                try budget.spend(message.oneofs[oneof].fields.count)
+                for member in message.oneofs[oneof].fields { fields[member.number] = nil }
+            }
+            fields[number] = value ?? current
+        }
+        try budget.spend(message.requiredFields.count)
+        try Self.checkRequired(fields, in: message)
+    }
+
+    private mutating func elements(
+        _ wire: WireValue, of field: ProtobufField, depth: Int
+    ) throws(PayloadError) -> [ProtobufValue] {
+        guard field.kind.isPackable, case .bytes(let packed) = wire else {
+            return try value(wire, of: field, mergingInto: [:], depth: depth).map { [$0] } ?? []
+        }
+        var reader = ProtobufReader(packed)
+        var elements: [ProtobufValue] = []
+        while !reader.rest.isEmpty {
+            let element: WireValue =
+                if [.float, .fixed32, .sfixed32].contains(field.kind) {
+                    .fixed32(UInt32(try reader.fixed(size: 4)))
+                } else if [.double, .fixed64, .sfixed64].contains(field.kind) {
+                    .fixed64(try reader.fixed(size: 8))
+                } else {
+                    .varint(try reader.varint())
+                }
+            if let value = ProtobufValue(number: element, as: field.kind) { elements.append(value) }
+        }
+        return elements
+    }
+
+    private mutating func value(
+        _ wire: WireValue, of field: ProtobufField, mergingInto current: ProtobufValue.Fields,
+        depth: Int
+    ) throws(PayloadError) -> ProtobufValue? {
+        switch (field.kind, wire) {
+        case (.bytes, .bytes(let bytes)): return .bytes(Array(bytes))
+        case (.string, .bytes(let bytes)):
+            if let text = String(validating: bytes, as: UTF8.self) { return .string(text) }
+            guard !field.isProto3 else {
+                throw PayloadError("The field \(field.name) is not valid UTF-8.")
+            }
+            return .string(String(decoding: bytes, as: UTF8.self))
+        case (.message, .bytes(let bytes)), (.group, .group(let bytes)):
+            guard let type = types.message(of: field) else { return nil }
+            var fields = current
+            try merge(bytes, into: &fields, as: type, depth: depth + 1)
+            return .message(fields)
+        default: return ProtobufValue(number: wire, as: field.kind)
+        }
+    }
+
+    private static func checkRequired(_ fields: ProtobufValue.Fields, in message: ProtobufMessage)
+        throws(PayloadError)
+    {
+        if let missing = message.requiredFields.first(where: { fields[$0.number] == nil }) {
+            throw PayloadError("The required field \(message.fullName).\(missing.name) is missing.")
+        }
+    }
+
+    /// Encodes the fields in the order of their numbers. Fields without presence are omitted if they are zero.
+    func encode(
+        _ fields: ProtobufValue.Fields, as message: ProtobufMessage, depth: Int = 0
+    ) throws(PayloadError) -> [UInt8] {
+        try WorkBudget.checkDepth(depth)
+        try Self.checkRequired(fields, in: message)
+        var writer = ProtobufWriter()
+        var usedOneofs: Set<Int> = []
+        for (number, value) in fields.sorted(by: { $0.key < $1.key }) {
+            guard let field = message.field(number: number) else {
+                throw PayloadError("\(message.fullName) has no field with the number \(number).")
+            }
+            if let oneof = field.oneof, !usedOneofs.insert(oneof).inserted {
+                throw PayloadError(
+                    "Several fields of the oneof \(message.oneofs[oneof].name) have a value.")
+            }
+            var wires: [WireValue] = []
+            for element in field.label == .repeated ? value.elements : [value] {
+                wires.append(try wireValue(element, of: field, depth: depth))
+            }
+            if field.label == .repeated, field.isPacked, !wires.isEmpty {
+                var packed = ProtobufWriter()
+                for wire in wires { packed.untagged(wire) }
+                wires = [.bytes(packed.bytes[...])]
+            }
+            let omitsZero = field.label == .none && !field.hasPresence && !message.isMapEntry
+            for wire in wires where !(omitsZero && wire.isZero) { writer.field(number, wire) }
+        }
+        return writer.bytes
+    }
+
+    private func wireValue(_ value: ProtobufValue, of field: ProtobufField, depth: Int)
+        throws(PayloadError) -> WireValue
+    {
+        if case .message(let fields) = value, let type = types.message(of: field) {
+            let bytes = try encode(fields, as: type, depth: depth + 1)[...]
+            return field.kind == .group ? .group(bytes) : .bytes(bytes)
+        }
+        guard let wire = value.wireValue(as: field.kind) else {
+            throw PayloadError(
+                "The value of the field \(field.name) is not a valid \(field.typeDescription).")
+        }
+        return wire
+    }
+}
+
+extension WireValue {
+    fileprivate var isZero: Bool {
+        switch self {
+        case .varint(let bits), .fixed64(let bits): bits == 0
+        case .fixed32(let bits): bits == 0
+        case .bytes(let bytes), .group(let bytes): bytes.isEmpty
+        }
+    }
+}

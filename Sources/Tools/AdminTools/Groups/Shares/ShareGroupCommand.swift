@@ -1,0 +1,170 @@
+internal import ClientRuntime
+internal import Model
+package import ToolKit
+
+/// The `kafka-share-groups` tool, which lists, describes and deletes share groups and manages their offsets.
+package enum ShareGroupCommand: Tool {
+    package static let name = "share-groups"
+    package static let summary = "List, describe or delete share groups; reset offsets."
+    package static let flags =
+        [
+            Flag.bootstrapServer, Flag.commandConfig,
+            GroupFlags.timeout,
+            Flag("list", "List share groups."),
+            GroupFlags.describe,
+            GroupFlags.delete,
+            Flag(
+                "delete-offsets",
+                "Delete the start offsets of topics in a group that has no members."),
+            GroupFlags.resetOffsets,
+            Flag.json(with: "--list", "--describe"),
+            GroupFlags.group,
+            Flag("all-groups", "Apply to all share groups."),
+            GroupFlags.offsets,
+            GroupFlags.members,
+            GroupFlags.state,
+            GroupFlags.verbose,
+        ] + ShareOffsetResetter.flags
+
+    private static let actions = [
+        "list", "describe", "delete", "reset-offsets", "delete-offsets",
+    ]
+
+    package static func run(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let action = try arguments.exactlyOne(of: actions)
+        try check(arguments, action)
+        // Validate the arguments before connecting to the cluster.
+        let resetter =
+            action == "reset-offsets" ? try ShareOffsetResetter(arguments, host) : nil
+        let filter = action == "list" ? try GroupKind.share.filter(arguments) : GroupKind.Filter()
+        let admin = try await host.admin(arguments, limit: try arguments.groupTimeout())
+        let code: Int32
+        switch action {
+        case "list": code = try await GroupKind.share.printList(filter, arguments, admin, host)
+        case "describe": code = try await describe(arguments, admin, host)
+        case "delete": code = try await delete(arguments, admin, host)
+        case "delete-offsets": code = try await deleteOffsets(arguments, admin, host)
+        default: code = try await resetter?.run(admin) ?? ExitCode.failure
+        }
+        await admin.close()
+        return code
+    }
+
+    private static func check(_ arguments: Arguments, _ action: String) throws(ToolFailure) {
+        try arguments.checkGroups()
+        let hasGroup = arguments.has("group")
+        switch action {
+        case "describe": try arguments.checkDescribeOptions()
+        case "delete":
+            guard hasGroup || arguments.has("all-groups") else {
+                throw .usage("Option [delete] takes the options [group] or [all-groups].")
+            }
+            guard !arguments.has("topic"), !arguments.has("all-topics") else {
+                throw .usage("Option [delete] does not take the options [topic] or [all-topics].")
+            }
+        case "delete-offsets":
+            guard hasGroup, arguments.has("topic") else {
+                throw .usage(
+                    "Option [delete-offsets] takes the following options: [group], [topic]")
+            }
+        default: break
+        }
+        if ["reset-offsets", "delete-offsets"].contains(action),
+            arguments.identifiers("group").count > 1
+        {
+            throw .usage("Option [\(action)] supports one share group at a time.")
+        }
+    }
+
+    // MARK: Describing
+
+    private static func describe(
+        _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let names = try await GroupKind.share.selectedGroups(arguments, admin)
+        let verbose = arguments.has("verbose")
+        var code = ExitCode.success
+        var groups: [JSONOutputValue] = []
+        for name in Set(names).sorted() {
+            let group: GroupDescription
+            do {
+                group = try await admin.describeShareGroup(name)
+            } catch .rejected(.groupIdNotFound, _) {
+                host.output.failure(
+                    "\nError: Share group '\(name)' does not exist.", isJSON: arguments.isJSON)
+                code = ExitCode.failure
+                continue
+            } catch {
+                throw .failed("Error: \(error.description)")
+            }
+            if arguments.isJSON {
+                groups.append(try await json(group, arguments, admin))
+                continue
+            }
+            let lines: [String]
+            if arguments.has("members") {
+                printNotice(group, host)
+                guard !group.members.isEmpty else { continue }
+                lines = ShareGroupReport.members(group, verbose: verbose)
+            } else if arguments.has("state") {
+                printNotice(group, host)
+                lines = ShareGroupReport.state(group, verbose: verbose)
+            } else {
+                let offsets = try await mapClientError("Error: ") { () async throws(ClientError) in
+                    try await admin.listShareGroupOffsets(name)
+                }
+                lines = ShareGroupReport.offsets(name, offsets, verbose: verbose)
+            }
+            host.output.line()
+            for line in lines { host.output.line(line) }
+        }
+        if arguments.isJSON { host.output.json(["groups": groups]) }
+        return code
+    }
+
+    /// Returns the JSON output of `--describe` for a share group. The flags select which details it contains.
+    private static func json(
+        _ group: GroupDescription, _ arguments: Arguments, _ admin: Admin
+    ) async throws(ToolFailure) -> JSONOutputValue {
+        let summary = GroupJSON.shareGroup(group)
+        if arguments.has("members") { return summary.merging(["members": group.members]) }
+        if arguments.has("state") { return summary }
+        let offsets = try await mapClientError("Error: ") { () async throws(ClientError) in
+            try await admin.listShareGroupOffsets(group.id)
+        }
+        return summary.merging(["offsets": GroupJSON.shareOffsets(offsets)])
+    }
+
+    private static func printNotice(_ group: GroupDescription, _ host: ToolContext) {
+        if let notice = ShareGroupReport.notice(of: group) { host.output.error(notice) }
+    }
+
+    // MARK: Deleting
+
+    private static func delete(
+        _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let deletion = GroupDeletion(kind: .share, host: host)
+        let (deletable, rejected) = try await deletion.classifySelectedGroups(arguments, admin)
+        return await deletion.run(deletable, rejected: rejected, admin).code
+    }
+
+    private static func deleteOffsets(
+        _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let group = try arguments.requiredIdentifier("group")
+        let topics = Set(arguments.identifiers("topic")).sorted()
+        let results: [(topic: Identifier, failure: ClientError?)]
+        do {
+            results = try await admin.deleteShareGroupOffsets(group, of: topics)
+        } catch {
+            host.output.line("\nError: \(error.description)")
+            results = topics.map { ($0, error) }
+        }
+        host.output.line()
+        for line in ShareGroupReport.deleted(results) { host.output.line(line) }
+        return results.allSatisfy { $0.failure == nil } ? ExitCode.success : ExitCode.failure
+    }
+}

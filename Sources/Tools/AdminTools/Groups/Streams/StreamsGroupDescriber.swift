@@ -1,0 +1,91 @@
+internal import ClientRuntime
+internal import Model
+internal import ToolKit
+
+/// The `--describe` action of `kafka-streams-groups`.
+struct StreamsGroupDescriber {
+    private let arguments: Arguments
+
+    init(_ arguments: Arguments) { self.arguments = arguments }
+
+    func run(_ admin: Admin, _ host: ToolContext) async throws(ToolFailure) -> Int32 {
+        let names = try await GroupKind.streams.selectedGroups(arguments, admin)
+        var allSucceeded = true
+        var groups: [JSONOutputValue] = []
+        for name in Set(names).sorted() {
+            let group: StreamsGroupDescription
+            do {
+                group = try await admin.describeStreamsGroup(name)
+            } catch .rejected(.groupIdNotFound, _) {
+                host.output.failure(
+                    "\nError: Streams group '\(name)' does not exist.", isJSON: arguments.isJSON)
+                allSucceeded = false
+                continue
+            } catch {
+                throw .failed("Error: \(error.description)")
+            }
+            if arguments.isJSON {
+                groups.append(try await json(group, admin))
+                continue
+            }
+            if group.state == "Empty" {
+                host.output.line("\nError: Streams group '\(name)' has no active members.")
+            }
+            for line in try await lines(group, admin) { host.output.line(line) }
+        }
+        if arguments.isJSON { host.output.json(["groups": groups]) }
+        return allSucceeded ? ExitCode.success : ExitCode.failure
+    }
+
+    /// Returns the JSON output of `--describe` for a streams group. The flags select which details it contains.
+    private func json(
+        _ group: StreamsGroupDescription, _ admin: Admin
+    ) async throws(ToolFailure) -> JSONOutputValue {
+        let summary = GroupJSON.streamsGroup(group)
+        if arguments.has("members") { return summary.merging(["members": group.members]) }
+        if arguments.has("state") { return summary }
+        let offsets = try await rows(of: group, admin)
+        return summary.merging(["offsets": offsets])
+    }
+
+    private func lines(
+        _ group: StreamsGroupDescription, _ admin: Admin
+    ) async throws(ToolFailure) -> [String] {
+        let verbose = arguments.has("verbose")
+        if arguments.has("state") { return StreamsGroupReport.state(group, verbose: verbose) }
+        if arguments.has("members") {
+            return group.members.isEmpty ? [] : StreamsGroupReport.members(group, verbose: verbose)
+        }
+        let rows = try await rows(of: group, admin)
+        return rows.isEmpty ? [] : StreamsGroupReport.offsets(group.id, rows, verbose: verbose)
+    }
+
+    /// Returns a row for each partition of an active task, and for each source topic partition with a committed offset.
+    private func rows(
+        of group: StreamsGroupDescription, _ admin: Admin
+    ) async throws(ToolFailure) -> [StreamsGroupReport.OffsetRow] {
+        let committed = try await mapClientError("Error: ") { () async throws(ClientError) in
+            try await admin.listGroupOffsets(group.id)
+        }
+        let sources = group.sourceTopics
+        let partitions = Set(group.activePartitions).union(
+            committed.keys.filter { sources.contains($0.topic) }
+        ).sorted()
+        let starts = try await GroupDescriber.lookUpOffsets(partitions, .earliest, admin)
+        let ends = try await GroupDescriber.lookUpOffsets(partitions, .latest, admin)
+        return partitions.map {
+            StreamsGroupReport.OffsetRow(
+                partition: $0, committed: committed[$0], start: starts[$0], end: ends[$0])
+        }
+    }
+}
+
+extension Admin {
+    /// Returns a streams group's committed offsets for its source topics, excluding internal topics.
+    func listStreamsInputOffsets(
+        _ group: Identifier
+    ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {
+        let sources = try await describeStreamsGroup(group).sourceTopics
+        return try await listGroupOffsets(group).filter { sources.contains($0.key.topic) }
+    }
+}

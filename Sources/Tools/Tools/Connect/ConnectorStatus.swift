@@ -1,0 +1,108 @@
+internal import ConnectCore
+internal import TextFormats
+internal import ToolKit
+
+/// The status of a connector and its tasks, as `GET /connectors/NAME/status` returns it.
+struct ConnectorStatus {
+    private let response: JSONValue
+
+    init(_ response: JSONValue) { self.response = response }
+
+    private var name: String { response["name"]?.string ?? "" }
+    private var type: String { response["type"]?.string ?? "unknown" }
+    private var connector: JSONValue { response["connector"] ?? .null }
+    private var tasks: [JSONValue] { response["tasks"]?.array ?? [] }
+
+    /// The document of `--json`.
+    var json: JSONValue {
+        func member(_ job: JSONValue, _ name: String) -> JSONValue { job[name] ?? .null }
+        let tasks = tasks.map { task in
+            let progress = task["progress"].map {
+                JSONValue([
+                    "activity": member($0, "activity"), "completed": member($0, "completed"),
+                    "total": member($0, "total"),
+                ])
+            }
+            return JSONValue([
+                "id": member(task, "id"), "state": member(task, "state"),
+                "workerId": member(task, "worker_id"),
+                "trace": member(task, "trace"), "retrying": member(task, "retrying"),
+                "progress": progress ?? .null, "warnings": task["warnings"] ?? .array([]),
+            ])
+        }
+        return JSONValue([
+            "name": .string(name), "type": .string(type), "state": member(connector, "state"),
+            "workerId": member(connector, "worker_id"), "trace": member(connector, "trace"),
+            "tasks": .array(tasks),
+        ])
+    }
+
+    /// Returns a table with one row for each connector.
+    static func overview(_ statuses: [ConnectorStatus]) -> [String] {
+        let rows = statuses.map { status in
+            let running = status.tasks.count { $0["state"]?.string == "RUNNING" }
+            let failed = status.tasks.count { $0["state"]?.string == "FAILED" }
+            let retrying = status.tasks.count { $0["retrying"] != nil }
+            let warned = status.tasks.count { $0["warnings"] != nil }
+            let counts = [(failed, "failed"), (retrying, "retrying"), (warned, "with warnings")]
+            let notes =
+                counts.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
+                + status.tasks.compactMap(progress(of:)).prefix(1)
+            return [
+                status.name, status.type, status.connector["state"]?.string ?? "",
+                "\(running)/\(status.tasks.count)", notes.joined(separator: ", "),
+            ]
+        }
+        return TextTable.aligned([["NAME", "TYPE", "STATE", "RUNNING-TASKS", "DETAILS"]] + rows)
+    }
+
+    /// A table with one row for the connector and each task, followed by their errors and warnings.
+    var details: [String] {
+        let jobs =
+            [("\(name) (\(type))", connector)]
+            + tasks.map { ("task \($0["id"]?.text() ?? "")", $0) }
+        let rows = jobs.map { label, job in
+            [
+                label, job["state"]?.string ?? "", job["worker_id"]?.string ?? "",
+                Self.progress(of: job) ?? "",
+            ]
+        }
+        let errors = jobs.flatMap { label, job in
+            [
+                job["trace"]?.string.map { "\n\(label) failed: \($0)" },
+                job["retrying"]?.string.map { "\n\(label) is retrying: \($0)" },
+            ].compactMap { $0 }
+        }
+        let warnings = jobs.flatMap { label, job in
+            (job["warnings"]?.array ?? []).compactMap(\.string).map {
+                "\n\(label) has a warning: \($0)"
+            }
+        }
+        return TextTable.aligned([["NAME", "STATE", "WORKER", "PROGRESS"]] + rows) + errors
+            + warnings
+    }
+
+    private static func progress(of task: JSONValue) -> String? {
+        guard let progress = task["progress"], let activity = progress["activity"]?.string,
+            let completed = progress["completed"]?.number?.int64
+        else { return nil }
+        // The total is an estimate, which the operation can exceed.
+        guard let total = progress["total"]?.number?.int64, completed >= 0, total > completed else {
+            return "\(activity): \(completed)"
+        }
+        return
+            "\(activity): \(completed) of about \(total) (\(Int(Double(completed) / Double(total) * 100))%)"
+    }
+}
+
+extension TextTable {
+    /// Formats rows of equal length, with each column as wide as its longest cell and no trailing spaces.
+    static func aligned(_ rows: [[String]]) -> [String] {
+        let widths = (rows.first ?? []).indices.map { column in
+            width(rows.map { $0[column] }, least: 0) + 1
+        }
+        return lines(rows, widths: widths).map {
+            String($0.reversed().drop { $0 == " " }.reversed())
+        }
+    }
+}
