@@ -12,7 +12,7 @@ from standalone_worker import StandaloneWorker, WorkerTestCase
 from test_connect_distributed import distributed_worker
 from test_connect_standalone import STRINGS, append, lines_of
 
-# This text does not fit a string of the Kafka protocol.
+# This text exceeds the maximum length of a string in the Kafka protocol.
 HUGE = "x" * 70_000
 
 
@@ -82,7 +82,7 @@ class BadInput(SinkTestCase):
         self.create("tolerant", {**config, "errors.tolerance": "all"})
         self.worker.wait("tolerant", lambda: self.worker.offset("tolerant") == {"position": 5}, "the offset")
 
-    def test_transforms_cannot_multiply_a_record_without_limit(self):
+    def test_a_chain_of_transforms_cannot_grow_a_record_without_limit(self):
         doubling = transforms(*[("RegexRouter", {"regex": ".*", "replacement": "$0$0"})] * 20)
         self.assertIn("topic name of 1024 bytes", self.dry_run({"value": 1}, **doubling)[-1]["error"] or "")
         copies = {"fields": ",".join("a" * 200), "headers": ",".join("h" * 200), "operation": "copy"}
@@ -123,7 +123,7 @@ class BadInput(SinkTestCase):
         self.assertIn("connector.tasks.limit", self.failure("many"))
         self.assertEqual(self.worker.request("GET", "/connectors/many/tasks")[1], [])
 
-    def test_odd_names_identify_separate_connectors(self):
+    def test_connector_names_with_special_characters_identify_separate_connectors(self):
         names = ["a", "a-0", "a b", "a/b", "a%2Fb", "a?b#c", "..", "x:connector-y", "\u00e9"]
         for name in names:
             self.addCleanup(self.worker.delete, quote(name, safe=""))
@@ -131,12 +131,12 @@ class BadInput(SinkTestCase):
         self.assertEqual(
             [self.worker.request("GET", f"/connectors/{quote(name, safe='')}")[1].get("name") for name in names], names
         )
-        # This name has other bytes than the last one, but is equal to it as a Swift string.
+        # This name and the last name in the list have different bytes, but are equal as Swift strings.
         path = "/connectors/" + quote("e\u0301")
         self.assertEqual(self.worker.request("PUT", path + "/config", self.sink())[0], 409)
         self.assertEqual(self.worker.request("DELETE", path)[0], 404)
 
-    def test_a_provided_value_is_hidden_even_if_it_is_trimmed_or_part_of_a_setting(self):
+    def test_a_config_provider_value_is_masked_even_if_it_is_trimmed_or_part_of_a_setting(self):
         append(f"{self.directory}/secret", ["hunter2("])
         variable = f"${{directory:{self.directory}:secret}}"
         for patterns in variable, f"a,{variable}":
@@ -175,7 +175,7 @@ class BadInput(SinkTestCase):
         eventually(lambda: "urlParametersIgnored" in self.worker.log(), "the warning")
         self.assertNotIn("hunter2", body["message"] + self.worker.log())
 
-    def test_a_dry_run_does_not_return_a_provided_value_as_the_default_of_a_schema(self):
+    def test_a_dry_run_does_not_return_a_config_provider_value_as_the_default_of_a_schema(self):
         with open(f"{self.directory}/token", "w") as file:
             file.write("hunter2")
         schema = {"type": "string", "default": f"${{directory:{self.directory}:token}}"}
@@ -196,7 +196,7 @@ class BadInput(SinkTestCase):
             )
             self.assertIn(b" 403 ", connection.recv(100))
 
-    def test_a_key_cannot_send_an_http_request_to_the_parent_resource(self):
+    def test_a_record_key_cannot_redirect_the_http_sink_to_a_parent_path(self):
         endpoint = self.endpoint(lambda _: (200, {}, b""))
         self.produce("dots", [None], key="..")
         self.create(
@@ -240,7 +240,7 @@ class CorruptInternalTopics(WorkerTestCase):
         )
         self.assertEqual(status, 400, body)
 
-    def test_a_sink_cannot_use_the_group_of_the_workers(self):
+    def test_a_sink_whose_consumer_group_is_the_worker_group_is_rejected(self):
         sink = {"connector.class": "FileStreamSink", "topics": "t", "consumer.override.group.id": "g"}
         self.assertIn(
             "is the group of the workers", self.worker.request("PUT", "/connectors/s/config", sink)[1]["message"]

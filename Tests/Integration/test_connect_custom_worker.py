@@ -24,7 +24,7 @@ class CustomWorkers(WorkerTestCase):
             exactly_once_source_support="enabled",
         )
 
-    def test_the_example_continues_from_its_offset_after_a_restart(self):
+    def test_the_example_connector_continues_from_its_offset_after_a_restart(self):
         worker = StandaloneWorker(
             self.cluster, self.directory, self.cluster.port_base + 61, [program("CounterWorker"), "connect-standalone"]
         )

@@ -188,7 +188,7 @@ class DistributedWorkerTests(unittest.TestCase):
             self.wait_for(["one"], lambda: lines_of(f"{self.directory}/{kind}.out"))
         self.assertEqual([worker.terminate() for worker in self.workers], [0] * 3)
 
-    def test_a_generated_worker_file_may_list_a_config_provider_that_is_not_available(self):
+    def test_a_worker_starts_if_its_properties_list_an_unavailable_config_provider(self):
         [worker] = self.start_workers(
             1,
             config_providers="secrets,env",
@@ -200,7 +200,7 @@ class DistributedWorkerTests(unittest.TestCase):
         status, body = worker.request("PUT", "/connectors/secret/config", self.source("t", note="${secrets:a/b:c}"))
         self.assertEqual((status, "KubernetesSecretConfigProvider" in body["message"]), (400, True))
 
-    def test_workers_use_https_and_the_users_of_a_jaas_file(self):
+    def test_workers_forward_requests_over_https_with_the_credentials_of_a_jaas_file(self):
         pem, certificate = make_certificate(self.directory, "worker")
         append(f"{self.directory}/users", ["ann=secret"])
         append(
@@ -263,7 +263,7 @@ class DistributedWorkerTests(unittest.TestCase):
         self.assertIn(f'rebalance_metrics_leader_name{{leader_name="{self.workers[0].url}/"}} 1', metrics)
         self.assertRegex(metrics, r"rebalance_metrics_time_since_last_rebalance_ms \d+")
 
-    def test_the_tool_creates_the_internal_topics_for_a_worker_that_may_not(self):
+    def test_the_tool_creates_the_internal_topics_when_automatic_creation_is_disabled(self):
         worker = distributed_worker(
             self.cluster,
             self.directory,
@@ -299,7 +299,7 @@ class DistributedWorkerTests(unittest.TestCase):
             ),
         )
 
-    def test_a_worker_does_not_start_with_unsuitable_internal_topics(self):
+    def test_a_worker_does_not_start_with_wrongly_configured_internal_topics(self):
         worker = distributed_worker(
             self.cluster,
             self.directory,

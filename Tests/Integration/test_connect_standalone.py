@@ -39,7 +39,7 @@ def states(worker, name):
 
 
 def make_certificate(directory, name):
-    """Creates a key with a self-signed certificate for 127.0.0.1. Returns the paths of both and of the certificate."""
+    """Creates a key with a self-signed certificate for 127.0.0.1. Returns the paths of a PEM file with both, and of the certificate."""
     pem, certificate = f"{directory}/{name}.pem", f"{directory}/{name}.crt"
     done = subprocess.run(
         [
@@ -239,7 +239,7 @@ class StandaloneWorkerTests(WorkerTestCase):
             self.expect(400, "POST", "/connectors", body)
         self.assertEqual(self.expect(200, "GET", "/connectors"), [])
 
-    def test_a_poison_record_fails_the_task_unless_it_may_go_to_a_dead_letter_topic(self):
+    def test_an_invalid_record_fails_the_sink_unless_a_dead_letter_topic_is_configured(self):
         self.produce("poison", ["1", "{bad", "3"])
         config = self.sink("poison", **{"value.converter": "JsonConverter", "value.converter.schemas.enable": "false"})
         self.create("poison", config)
@@ -285,7 +285,7 @@ class StandaloneWorkerTests(WorkerTestCase):
         ):
             self.assertGreater(self.metrics("poison")[name], 0, name)
 
-    def test_a_source_offset_does_not_pass_a_record_that_kafka_rejects(self):
+    def test_a_source_does_not_commit_an_offset_beyond_a_record_that_kafka_rejects(self):
         append(self.path("large.in"), ["x" * 2000, "small"])
         config = self.source("large", **{"producer.override.max.request.size": "1000"})
         self.create("large", config)
@@ -324,7 +324,7 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.expect(202, "PUT", "/connectors/routed/topics/reset")
         self.assertEqual(self.expect(200, "GET", "/connectors/routed/topics"), {"routed": {"topics": []}})
 
-    def test_a_failed_task_restarts_by_itself_and_provided_values_stay_out_of_its_configuration(self):
+    def test_a_failed_task_restarts_automatically_and_its_config_keeps_provider_variables_unresolved(self):
         secrets = self.path("secrets")
         variable = f"${{file:{secrets}:topic}}"
         append(secrets, ["topic=hunter2"])
@@ -340,7 +340,7 @@ class StandaloneWorkerTests(WorkerTestCase):
         append(self.path("secret.in"), ["one"])
         self.wait_for(["one"], lambda: self.texts("hunter2"))
 
-    def test_the_worker_describes_itself_its_plugins_and_its_loggers(self):
+    def test_the_rest_api_reports_the_workers_version_plugins_and_loggers(self):
         info = self.expect(200, "GET", "/")
         self.assertEqual(info["kafka_cluster_id"], self.cluster.cluster_id)
         self.assertIn(f"(Kafka {info['version']})", run("version").stdout)

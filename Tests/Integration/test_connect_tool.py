@@ -79,7 +79,7 @@ class ConnectTool(WorkerTestCase):
         self.connect("delete", name)
         self.assertNotIn(name, [connector["name"] for connector in self.document("list")["connectors"]])
 
-    def test_errors_name_their_cause(self):
+    def test_the_connect_tool_prints_the_cause_of_a_failed_request(self):
         self.assertIn("absent", self.failure("status", "absent"))
         self.assertIn("usage: martlet connect pause NAME", self.failure("pause"))
         self.assertIn("only be used with replay", self.failure("list", "--to", "t"))
@@ -108,7 +108,7 @@ class ConnectTool(WorkerTestCase):
         self.assertEqual((done.stdout, done.stderr), ("misspelled: created\n", f"misspelled: Warning: {warning}\n"))
         self.connect("delete", "misspelled")
 
-    def test_an_offset_reset_waits_for_the_last_member_to_leave(self):
+    def test_an_offset_reset_waits_until_the_sinks_consumer_group_is_empty(self):
         self.produce("lingering", ["1"])
         consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "connect-lingering"})
         consumer.subscribe(["lingering"])
@@ -234,7 +234,8 @@ class ConnectTool(WorkerTestCase):
         for fault in signal.SIGKILL, signal.SIGINT, signal.SIGKILL:
             before = self.reader.end("restored")
             with subprocess.Popen([BINARY, *self.command(*words)], stdout=subprocess.DEVNULL) as process:
-                # More offsets than a transaction marker needs show that this replay has written records.
+                # A transaction marker takes one offset, so a larger increase shows that this replay has written
+                # records.
                 while process.poll() is None and self.reader.end("restored") <= before + 2:
                     pass
                 process.send_signal(fault)

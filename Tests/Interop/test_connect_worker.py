@@ -66,7 +66,7 @@ class WorkerTakeover(unittest.TestCase):
             self.copy_a_line(worker)
             worker.terminate()
 
-    def test_the_tool_manages_kafkas_worker_which_ignores_the_progress_in_a_status(self):
+    def test_a_java_worker_accepts_the_connect_tool_and_ignores_the_progress_field_of_a_status(self):
         worker = self.start(
             distributed_worker(
                 self.cluster,
@@ -129,7 +129,8 @@ class WorkerTakeover(unittest.TestCase):
         )
         self.start(kafka).create("in", self.source)
         self.copy_a_line(kafka)
-        # Each implementation is the leader once, while the other one joins, forwards a request and runs a connector.
+        # Each implementation is the leader once, while the other implementation joins, forwards a request and runs a
+        # connector.
         for leader, follower, sink in (kafka, martlet, "first"), (martlet, kafka, "second"):
             self.start(follower)
             config = {

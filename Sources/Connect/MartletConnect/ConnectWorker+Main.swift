@@ -3,7 +3,7 @@ public import ConnectWorker
 internal import Platform
 
 extension ConnectWorker {
-    /// Runs a worker with the built-in plug-ins and additional ones, and exits the process when the worker stops.
+    /// Runs a worker with the built-in plug-ins and `plugins`, and exits the process when the worker stops.
     ///
     /// The program takes the arguments of `martlet`: `connect-standalone WORKER [CONNECTOR...]` or
     /// `connect-distributed WORKER`. Call this method from synchronous code, because it blocks the thread.
@@ -12,7 +12,8 @@ extension ConnectWorker {
     /// ConnectWorker.main(adding: [.source(CounterConnector.self)])
     /// ```
     ///
-    /// - Parameter plugins: The additional plug-ins. One with the class name of a built-in plug-in replaces it.
+    /// - Parameter plugins: The additional plug-ins. An additional plug-in replaces a built-in plug-in that has the
+    ///   same class name.
     public static func main(adding plugins: [Plugin]) -> Never {
         let words = CommandLine.arguments.dropFirst()
         let modes: [String?: Mode] = [

@@ -47,7 +47,7 @@ struct StorageFormatTests {
         #expect(records[3].entry.key.utf8 == "status-topic-t:connector-b:connector-c")
     }
 
-    @Test func `tasks take effect only with a commit record for a complete set`() {
+    @Test func `task configurations take effect only after a commit record and only if none is missing`() {
         var config = ClusterConfigState()
         config.append([.connector("a", [:]), .task(Job("a", task: 1), [:])])
         #expect(config.jobs == [Job("a")])
@@ -78,7 +78,7 @@ struct StorageFormatTests {
         #expect(try table.entries(storing: [partition: nil], of: "c") == [entry(key, nil)])
     }
 
-    @Test func `the offsets file survives a round trip, and every truncation is rejected`() {
+    @Test func `the offsets file decodes to the encoded entries, and a truncated file is rejected`() {
         let entries = [entry("k1", "v1"), entry("k2", nil), entry("k3", "")]
         let file = JavaOffsetsFile.encode(entries)
         #expect(JavaOffsetsFile.decode(file) == entries)

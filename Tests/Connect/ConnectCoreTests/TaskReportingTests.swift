@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Statistics and progress of tasks")
 struct TaskReportingTests {
-    @Test func `a sample window forgets values after two periods`() {
+    @Test func `a sample window discards values that are older than 60 seconds`() {
         var window = SampleWindow()
         for (second, value) in [(0, 90.0), (10, 30), (40, 60)] {
             window.record(value, now: Instant.zero + .seconds(second))

@@ -28,7 +28,7 @@ struct WorkerDecisionTests {
     }
 
     @Test(arguments: UInt64(1)...40)
-    func `three rebalances repair and balance any assignment, and another changes nothing`(
+    func `the cooperative assignor reaches a stable, balanced assignment within three rebalances`(
         seed: UInt64
     ) throws {
         var random = PRNG(seed: seed)
@@ -53,7 +53,7 @@ struct WorkerDecisionTests {
     }
 
     @Test(arguments: [true, false])
-    func `a lost worker's jobs wait for it until the configured delay ends`(returns: Bool) throws {
+    func `the tasks of a lost worker stay unassigned until the worker returns or the delay ends`(returns: Bool) throws {
         let jobs = (0..<4).map { Job("c", task: $0) }
         var members = ["a", "b"].map { WorkerMetadata(url: $0, configOffset: 0, jobs: []) }
         var assignor = CooperativeAssignor(lostWorkerDelay: .seconds(30))
@@ -67,7 +67,7 @@ struct WorkerDecisionTests {
         #expect(last?.added == lost && last?.delay == .zero)
     }
 
-    @Test func `a failed job restarts with backoff until the attempts are used up`() throws {
+    @Test func `a failed connector restarts with exponential backoff until the attempt limit is reached`() throws {
         var policy = RestartPolicy()
         policy.attemptsMax = 3
         var (supervisor, config, now) = (JobSupervisor(policy), ClusterConfigState(), Instant.zero)
@@ -88,7 +88,7 @@ struct WorkerDecisionTests {
         #expect(supervisor.reconcile([Job("c")], config, mayStart: true, now: now).count == 2)
     }
 
-    @Test func `an offset is committable only after all earlier records are acknowledged`() {
+    @Test func `a source offset is committable only after all earlier records are acknowledged`() {
         let partition: SourcePartition = ["p": .int64(0)]
         func offset(_ number: Int64) -> [SourcePartition: SourceOffset] {
             [partition: ["o": .int64(number)]]

@@ -1,27 +1,27 @@
-/// The part of a plug-in that divides a job into tasks. Implement `SourceConnector` or `SinkConnector`.
+/// The part of a plug-in that divides the copying of data into tasks. Implement `SourceConnector` or `SinkConnector`.
 ///
-/// The worker creates an instance and calls it on one thread, so its methods may block. It also creates short-lived
-/// instances, which it never starts, for `validate` and `alterOffsets`.
+/// The worker calls each connector instance on a single thread, so the connector's methods may block. For `validate`
+/// and `alterOffsets`, the worker creates short-lived instances that it never starts.
 public protocol Connector: AnyObject, SendableMetatype {
     /// The connector's name and settings.
     static var descriptor: PluginDescriptor { get }
-    /// The `task.class` that the worker adds to the task configurations, so that a Java worker can take them over.
+    /// The `task.class` that the worker adds to the task configurations, so that a Java worker can take the tasks over.
     static var taskClassName: String { get }
 
-    /// Stores the configuration. It must not perform I/O.
+    /// Stores the configuration. The initializer must not perform I/O.
     init(config: Config, context: any ConnectorContext) throws(ConnectError)
 
     /// Returns the problems that involve several settings or the external system, such as wrong credentials.
     func validate() -> [ConfigProblem]
     func start() throws(ConnectError)
-    /// Returns the settings of at most `maxTasks` tasks. Each must be valid for the descriptor's definition, and may
-    /// have additional settings.
+    /// Returns the settings of at most `maxTasks` tasks. The settings of each task must be valid for
+    /// `descriptor.config`, and may include additional keys.
     func taskConfigs(maxTasks: Int) throws(ConnectError) -> [[String: String]]
-    /// Performs periodic work, such as looking for new tables. The worker first calls it after `start`.
+    /// Performs periodic work, such as looking for new tables. The worker first calls this method after `start`.
     ///
     /// - Returns: the delay until the next call, or nil for no further calls.
     func refresh() throws(ConnectError) -> Duration?
-    /// Releases resources. The worker calls it once after `start`, even if `start` failed.
+    /// Releases resources. The worker calls this method once after `start`, even if `start` failed.
     func stop()
 }
 
@@ -40,11 +40,13 @@ extension Connector {
 
 /// The name, version and settings of a plug-in.
 public struct PluginDescriptor: Sendable {
-    /// The name in configurations. A replacement for a Java plug-in uses its fully qualified class name.
+    /// The name by which configurations refer to the plug-in. A replacement for a Java plug-in uses the fully qualified
+    /// name of the Java class.
     public var className: String
-    /// Further names. The simple class name, with and without a suffix such as `Connector`, is always accepted.
+    /// Additional names of the plug-in. The simple class name, with and without a suffix such as `Connector`, is always
+    /// accepted.
     public var aliases: [String]
-    /// The plug-in's version, or nil if it is that of the worker.
+    /// The plug-in's version, or nil to use the worker's version.
     public var version: String?
     /// One sentence that describes the plug-in.
     public var summary: String

@@ -1,6 +1,6 @@
 private import Synchronization
 
-/// A thread-safe signal that the worker is stopping a connector or a task. Once requested, it stays requested.
+/// A thread-safe signal that the worker is stopping a connector or a task. An interruption cannot be withdrawn.
 public final class Interruption: Sendable {
     private struct Handlers {
         var nextID = 0
@@ -29,8 +29,9 @@ public final class Interruption: Sendable {
 
     /// Runs `body`, and calls `handler` at most once if an interruption is requested before `body` returns.
     ///
-    /// The handler ends a blocking call, for example by shutting down its socket. It may run on another thread, must
-    /// return promptly, and must not call `request` or `withHandler`. It never runs after this method has returned.
+    /// The handler ends a blocking call, for example by shutting down its socket. The handler may run on another
+    /// thread, must return promptly, and must not call `request` or `withHandler`. The handler never runs after this
+    /// method has returned.
     public func withHandler<Result, Failure: Error>(
         _ handler: @escaping @Sendable () -> Void, during body: () throws(Failure) -> Result
     ) throws(Failure) -> Result {

@@ -18,7 +18,8 @@ public protocol PluginContext: AnyObject {
 public protocol ConnectorContext: PluginContext {
     /// Makes the worker call `taskConfigs` again, and restart the tasks if the result has changed.
     func requestTaskReconfiguration()
-    /// Returns the stored offsets of those `partitions` that have one. Blocks until they are up to date.
+    /// Returns the stored source offsets of `partitions`, omitting partitions that have no offset. The call blocks
+    /// until the worker has read the latest offsets.
     func offsets(for partitions: [SourcePartition]) throws(ConnectError) -> [SourcePartition:
         SourceOffset]
 }
@@ -28,10 +29,10 @@ public protocol TaskContext: PluginContext {
     /// The task's number within its connector, starting at 0.
     var taskID: Int { get }
 
-    /// Shows the progress of a long operation in the task's status. Nil removes it.
+    /// Shows the progress of a long operation in the task's status. Passing nil removes the progress from the status.
     func reportProgress(_ progress: TaskProgress?)
-    /// Shows problems that do not stop the task in its status, replacing the previous ones. Each states a cause and a
-    /// remedy. The status holds the first 20, and 1,000 characters of each.
+    /// Replaces the warnings in the task's status. A warning states the cause and remedy of a problem that does not
+    /// stop the task. The status keeps the first 20 warnings, each truncated to 1,000 characters.
     func reportWarnings(_ warnings: [String])
     /// Makes the worker commit offsets soon, without waiting for `offset.flush.interval.ms`.
     func requestCommit()
@@ -39,11 +40,11 @@ public protocol TaskContext: PluginContext {
 
 /// The progress of a long operation, such as a snapshot.
 public struct TaskProgress: Hashable, Sendable {
-    /// The operation, such as `snapshot of public.orders`.
+    /// A description of the operation, such as `snapshot of public.orders`.
     public var activity: String
-    /// The number of records that are done.
+    /// The number of records that the operation has processed so far.
     public var completed: Int64
-    /// The estimated number of records, if it is known.
+    /// The estimated total number of records, or nil if there is no estimate.
     public var total: Int64?
 
     public init(activity: String, completed: Int64, total: Int64? = nil) {

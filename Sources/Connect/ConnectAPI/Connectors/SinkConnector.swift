@@ -1,12 +1,13 @@
 /// A connector that copies data from Kafka into an external system.
 public protocol SinkConnector: Connector {
-    /// Creates and starts a task. The worker calls it on the task's thread, so it may block.
+    /// Creates and starts a task. This method runs on the task's thread, so it may block.
     static func makeTask(config: Config, context: any SinkTaskContext) throws(ConnectError)
         -> any SinkTask
 
     /// Checks the offsets that a user is about to commit for a stopped connector (KIP-875). A nil offset is a reset.
     ///
-    /// - Returns: true if the connector has checked them and updated any state of its own in the external system.
+    /// - Returns: true if the connector has validated the offsets and updated any offsets that it keeps in the external
+    ///   system.
     /// - Throws: an error to reject the request.
     func alterOffsets(_ offsets: [SinkPartition: Int64?]) throws(ConnectError) -> Bool
 }
@@ -19,26 +20,27 @@ extension SinkConnector {
 
 /// A task that writes to an external system. The worker makes all calls on the task's own thread, one at a time.
 public protocol SinkTask: AnyObject {
-    /// Receives newly assigned partitions, before any of their records.
+    /// Called with newly assigned partitions, before `put` receives any of their records.
     func open(_ partitions: [SinkPartition]) throws(ConnectError)
 
-    /// Writes or buffers records. The worker also calls it with no records about once a second, for time-based work.
-    /// After a retriable error, the worker waits and passes the same records again.
+    /// Writes or buffers records. The worker also calls this method with no records about once a second, for time-based
+    /// work. After a retriable error, the worker waits and passes the same records again.
     func put(_ records: [SinkRecord]) throws(ConnectError)
 
-    /// Returns the offsets that are safe to commit. An offset is that of the next record to consume.
+    /// Returns the offsets that are safe to commit. Each offset identifies the next record to consume.
     ///
-    /// The default returns `current`, which is correct if `put` does not buffer. The worker commits nothing for a
-    /// partition that the result omits. After an error, it rewinds to the last committed offsets.
+    /// The default implementation returns `current`, which is correct if `put` does not buffer. The worker commits
+    /// nothing for a partition that the result omits. After a retriable error, the worker rewinds the consumer to the
+    /// last committed offsets.
     ///
     /// - Parameter current: the position after the last consumed record of each partition that is being committed.
     func preCommit(_ current: [SinkPartition: Int64]) throws(ConnectError) -> [SinkPartition: Int64]
 
-    /// Receives partitions that were revoked or lost. The task discards their buffered records. For revoked partitions,
-    /// the worker calls `preCommit` first.
+    /// Called when partitions are revoked or lost. The task must discard its buffered records of these partitions. For
+    /// revoked partitions, the worker calls `preCommit` first.
     func close(_ partitions: [SinkPartition]) throws(ConnectError)
 
-    /// Releases resources. It is the last call, and also follows a failure.
+    /// Releases the task's resources. The worker makes this call last, also after a failure.
     func stop()
 }
 
@@ -54,15 +56,15 @@ extension SinkTask {
 public protocol SinkTaskContext: TaskContext {
     /// The partitions that the task consumes.
     var assignment: [SinkPartition] { get }
-    /// The destination of records that the task cannot write. It is nil unless a dead-letter topic or error logging is
-    /// configured (KIP-610).
+    /// The destination of records that the task cannot write. The reporter is nil unless a dead-letter topic or error
+    /// logging is configured (KIP-610).
     var errantRecordReporter: (any ErrantRecordReporter)? { get }
 
-    /// Continues consuming at these offsets. A sink that stores offsets with its data calls it in `open`.
+    /// Moves the consumer to these offsets. A sink that stores offsets with its data calls this method in `open`.
     func seek(to offsets: [SinkPartition: Int64])
     func pause(_ partitions: [SinkPartition])
     func resume(_ partitions: [SinkPartition])
-    /// Sets the wait before the next call of `put`, after the current one throws a retriable error.
+    /// Sets the delay before the worker retries `put` after a retriable error.
     func setRetryBackoff(_ delay: Duration)
 }
 

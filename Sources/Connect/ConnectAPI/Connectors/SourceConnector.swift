@@ -1,6 +1,6 @@
 /// A connector that copies data from an external system into Kafka.
 public protocol SourceConnector: Connector {
-    /// Creates and starts a task. The worker calls it on the task's thread, so it may block.
+    /// Creates and starts a task. This method runs on the task's thread, so it may block.
     static func makeTask(config: Config, context: any SourceTaskContext) throws(ConnectError)
         -> any SourceTask
 
@@ -11,7 +11,8 @@ public protocol SourceConnector: Connector {
 
     /// Checks the offsets that a user is about to store for a stopped connector (KIP-875). A nil offset is a reset.
     ///
-    /// - Returns: true if the connector has checked them and updated any state of its own in the external system.
+    /// - Returns: true if the connector has validated the offsets and updated any offsets that it keeps in the external
+    ///   system.
     /// - Throws: an error to reject the request.
     func alterOffsets(_ offsets: [SourcePartition: SourceOffset?]) throws(ConnectError) -> Bool
 }
@@ -26,25 +27,26 @@ extension SourceConnector {
 
 /// A task that reads from an external system. The worker makes all calls on the task's own thread, one at a time.
 public protocol SourceTask: AnyObject {
-    /// Returns the next records, which may be none. It should block for up to about 500 ms if none are available,
-    /// because the worker commits, pauses and stops only between calls. After a retriable error, the worker calls it
-    /// again with backoff.
+    /// Returns the next records. If no records are available, the method should block for at most about 500 ms and
+    /// return an empty array, because the worker commits, pauses and stops only between calls. After a retriable error,
+    /// the worker retries with backoff.
     func poll() throws(ConnectError) -> [SourceRecord]
 
-    /// Keeps connections alive. The worker calls it about once a second while it cannot call `poll`, because the task
-    /// is paused or Kafka is not accepting records.
+    /// Keeps the task's connections alive. The worker calls this method about once a second while it cannot call
+    /// `poll`, because the task is paused or Kafka is not accepting records.
     func keepAlive() throws(ConnectError)
 
-    /// Receives the offsets that were just stored durably. Kafka has all records up to them, so the task may release
-    /// them in the source system.
+    /// Called after the worker has stored `offsets` durably. Kafka has all records up to these offsets, so the task may
+    /// release the records in the source system.
     func commit(_ offsets: [SourcePartition: SourceOffset]) throws(ConnectError)
 
-    /// Whether the worker calls `commitRecord`. It reads the property once. False lets it free records earlier.
+    /// Whether the worker calls `commitRecord`. The worker reads this property once, and frees records earlier if the
+    /// value is false.
     var needsRecordCommits: Bool { get }
-    /// Receives a record that Kafka has acknowledged. `position` is nil if the record was filtered or skipped.
+    /// Called for each record that Kafka has acknowledged. `position` is nil if the record was filtered or skipped.
     func commitRecord(_ record: SourceRecord, position: RecordPosition?) throws(ConnectError)
 
-    /// Releases resources. It is the last call, after the final `commit`, and also follows a failure.
+    /// Releases the task's resources. The worker makes this call last, after the final `commit` or after a failure.
     func stop()
 }
 
@@ -58,10 +60,12 @@ extension SourceTask {
 
 /// The services that the worker provides to a source task.
 public protocol SourceTaskContext: TaskContext {
-    /// Returns the stored offsets of those `partitions` that have one. Blocks until they are up to date.
+    /// Returns the stored source offsets of `partitions`, omitting partitions that have no offset. The call blocks
+    /// until the worker has read the latest offsets.
     func offsets(for partitions: [SourcePartition]) throws(ConnectError) -> [SourcePartition:
         SourceOffset]
-    /// The control over transactions. It is nil unless exactly-once is enabled with `transaction.boundary=connector`.
+    /// The interface with which the task ends its transactions. It is nil unless exactly-once support is enabled with
+    /// `transaction.boundary=connector`.
     var transactions: (any TransactionContext)? { get }
 }
 
@@ -72,9 +76,11 @@ extension SourceTaskContext {
     }
 }
 
-/// A source task's control over the boundaries of its Kafka transactions (KIP-618). Call it during `poll`.
+/// A source task's control over the boundaries of its Kafka transactions (KIP-618). The task calls these methods during
+/// `poll`.
 ///
-/// An index refers to the array that the current `poll` returns. Nil means the end of that array, even if it is empty.
+/// An index refers to the array that the current `poll` returns. A nil index means the end of that array, even if the
+/// array is empty.
 public protocol TransactionContext: AnyObject {
     func commitTransaction(afterRecordAt index: Int?)
     func abortTransaction(afterRecordAt index: Int?)

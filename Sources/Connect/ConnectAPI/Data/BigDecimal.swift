@@ -4,12 +4,12 @@
 /// between representations and has no arithmetic.
 public struct BigDecimal: Hashable, Sendable {
     /// The limit on the digit count and on the magnitude of the scale. It exceeds the range of PostgreSQL's `numeric`,
-    /// and it bounds the time of conversions, which is quadratic.
+    /// and it bounds the quadratic running time of conversions.
     public static let digitsMax = 150_000
 
     private enum Unscaled: Hashable {
         case small(Int64)
-        /// These two cases hold only numbers outside the range of `Int64`.
+        /// The cases `positive` and `negative` hold only numbers outside the range of `Int64`.
         case positive(Magnitude)
         case negative(Magnitude)
     }
@@ -35,7 +35,8 @@ public struct BigDecimal: Hashable, Sendable {
         self.scale = scale
     }
 
-    /// Decodes a big-endian two's-complement integer. Returns nil if it is empty or a limit is exceeded.
+    /// Decodes a big-endian two's-complement integer. Returns nil if `bytes` is empty or the number exceeds
+    /// `digitsMax`.
     public init?(unscaledBytes bytes: [UInt8], scale: Int32) {
         // One byte holds about 2.4 decimal digits.
         guard let first = bytes.first, bytes.count <= Self.digitsMax * 5 / 12,
@@ -51,7 +52,7 @@ public struct BigDecimal: Hashable, Sendable {
         }
     }
 
-    /// Parses text such as `-12.50` or `1.2E+7`. Returns nil if it is not a number or a limit is exceeded.
+    /// Parses text such as `-12.50` or `1.2E+7`. Returns nil if the text is not a number or exceeds `digitsMax`.
     public init?(_ text: String) { self.init(utf8: text.utf8) }
 
     /// Parses the bytes of a number's text. See `init(_:)`.
@@ -87,7 +88,7 @@ public struct BigDecimal: Hashable, Sendable {
         }
     }
 
-    /// The unscaled integer, or nil if it does not fit.
+    /// The unscaled integer, or nil if it does not fit in an `Int64`.
     public var unscaledInt64: Int64? {
         if case .small(let number) = unscaled { number } else { nil }
     }
@@ -130,7 +131,7 @@ public struct BigDecimal: Hashable, Sendable {
         return isNegative ? 0 &- low : low
     }
 
-    /// Returns the same number with another scale. Returns nil if that needs rounding or exceeds a limit.
+    /// Returns the same number with another scale. Returns nil if the result would need rounding or exceed `digitsMax`.
     public func rescaled(to newScale: Int32) -> BigDecimal? {
         if newScale == scale { return self }
         guard newScale.magnitude <= Self.digitsMax else { return nil }

@@ -11,7 +11,7 @@ public final class Schema: Sendable {
         public var isPrimitive: Bool { self != .array && self != .map && self != .struct }
     }
 
-    /// A named text that qualifies a schema, such as the scale of a decimal.
+    /// A name-value pair that qualifies a schema, such as the scale of a decimal.
     public struct Parameter: Hashable, Sendable {
         public var name: String
         public var value: String
@@ -25,20 +25,20 @@ public final class Schema: Sendable {
     public let kind: Kind
     /// Whether the value may be null.
     public let isOptional: Bool
-    /// The value that replaces null, or `.null` if there is none.
+    /// The value that replaces null, or `.null` if the schema has no default.
     public let defaultValue: Value
     public let name: String?
     public let version: Int32?
     public let doc: String?
     /// The parameters, in the order in which converters write them.
     public let parameters: [Parameter]
-    /// The fields of a struct. Other kinds have none.
+    /// The fields of a struct. The array is empty for all other kinds of schema.
     public let fields: [Field]
     /// The schema of a map's keys.
     public let keySchema: Schema?
     /// The schema of a map's values or an array's elements.
     public let valueSchema: Schema?
-    /// The logical type that the name and the kind denote, if any.
+    /// The logical type that the schema's name and kind identify, or nil for a plain physical type.
     public let logicalType: LogicalType?
 
     private let fieldIndexes: [String: Int]
@@ -73,7 +73,7 @@ public final class Schema: Sendable {
     /// Returns the value of the parameter with this name, or nil if there is none.
     public func parameter(_ name: String) -> String? { parameters.first { $0.name == name }?.value }
 
-    /// Returns a copy that differs by the changes that `change` makes.
+    /// Returns a copy of this schema with the modifications that `change` makes to its builder.
     public func modified(_ change: (inout SchemaBuilder) -> Void) -> Schema {
         var builder = SchemaBuilder(self)
         change(&builder)
@@ -152,7 +152,7 @@ extension Schema {
 /// A field of a struct schema.
 public struct Field: Hashable, Sendable {
     public let name: String
-    /// The position in `Schema.fields` and in `Struct.values`.
+    /// The field's index in `Schema.fields` and in `Struct.values`.
     public let index: Int
     public let schema: Schema
 }

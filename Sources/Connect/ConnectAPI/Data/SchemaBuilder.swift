@@ -2,7 +2,7 @@
 public struct SchemaBuilder: Sendable {
     public let kind: Schema.Kind
     public var isOptional: Bool
-    /// The value that replaces null, or `.null` for none. It must be valid for the schema.
+    /// The value that replaces null, or `.null` for no default. The value must be valid for the schema.
     public var defaultValue = Value.null
     public var name: String?
     public var version: Int32?
@@ -62,7 +62,7 @@ public struct SchemaBuilder: Sendable {
         fields.append(Field(name: name, index: fields.count, schema: schema))
     }
 
-    /// Replaces the parameter with this name, or appends it.
+    /// Sets the value of the parameter with this name, and appends the parameter if it does not exist.
     public mutating func setParameter(_ name: String, _ value: String) {
         if let index = parameters.firstIndex(where: { $0.name == name }) {
             parameters[index].value = value
@@ -74,10 +74,10 @@ public struct SchemaBuilder: Sendable {
     /// Creates the schema. An array needs `valueSchema`, and a map also needs `keySchema`.
     public func build() -> Schema {
         precondition(
-            (keySchema != nil) == (kind == .map), "Exactly the map schemas have a key schema.")
+            (keySchema != nil) == (kind == .map), "Map schemas, and no others, need a key schema.")
         precondition(
             (valueSchema != nil) == (kind == .map || kind == .array),
-            "Exactly the map and array schemas have a value schema.")
+            "Map and array schemas, and no others, need a value schema.")
         return Schema(self)
     }
 }

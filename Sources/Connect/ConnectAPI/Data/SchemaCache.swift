@@ -1,6 +1,7 @@
 /// A bounded cache of results that depend only on a schema, such as its JSON text or its transformed schema.
 ///
-/// Repeating the previous lookup costs one pointer comparison. A full cache is emptied.
+/// Repeating the previous lookup costs one pointer comparison. When the cache reaches its capacity, it discards all
+/// entries.
 public struct SchemaCache<Entry> {
     private let capacity: Int
     private var entries: [Schema: Entry] = [:]
@@ -8,7 +9,7 @@ public struct SchemaCache<Entry> {
 
     public init(capacity: Int = 1_000) { self.capacity = capacity }
 
-    /// Returns the cached result for `schema`. Calls `compute` if there is none.
+    /// Returns the cached result for `schema`. On a cache miss, calls `compute` and caches its result.
     public mutating func entry(
         for schema: Schema, compute: (Schema) throws(ConnectError) -> Entry
     ) throws(ConnectError) -> Entry {

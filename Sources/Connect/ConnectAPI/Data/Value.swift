@@ -15,11 +15,11 @@ public enum Value: Hashable, Sendable {
     case map([MapEntry])
     case `struct`(Struct)
     case decimal(BigDecimal)
-    /// The days since 1970-01-01.
+    /// A date, as the number of days since 1970-01-01.
     case date(Int32)
-    /// The milliseconds since midnight.
+    /// A time of day, as the number of milliseconds since midnight.
     case time(Int32)
-    /// The milliseconds since 1970-01-01T00:00:00Z.
+    /// An instant, as the number of milliseconds since 1970-01-01T00:00:00Z.
     case timestamp(Int64)
 
     @inlinable public var isNull: Bool { if case .null = self { true } else { false } }
@@ -96,7 +96,8 @@ public struct MapEntry: Hashable, Sendable {
 }
 
 extension [MapEntry] {
-    /// The value of a string key, or nil if the key is absent. Assigning nil removes the entry. Takes linear time.
+    /// The value of a string key, or nil if the key is absent. Assigning nil removes the entry. A lookup takes linear
+    /// time.
     public subscript(name: String) -> Value? {
         get { first { $0.key.string == name }?.value }
         set {
@@ -113,10 +114,12 @@ extension [MapEntry] {
 /// A value with one element per field of its schema.
 public struct Struct: Hashable, Sendable {
     public let schema: Schema
-    /// The values by field index. Defaults are not applied. The count must remain that of the schema's fields.
+    /// The values by field index. Defaults are not applied. The array must keep exactly one value for each field of the
+    /// schema.
     public var values: [Value]
 
-    /// Creates a struct from the values of all fields, in order. This is the fastest way, and it checks only the count.
+    /// Creates a struct from the values of all fields, in order. This initializer is the fastest way to build a struct,
+    /// because it checks only the number of values.
     public init(_ schema: Schema, values: [Value]) {
         precondition(values.count == schema.fields.count, "A struct needs one value per field.")
         self.schema = schema
@@ -136,7 +139,7 @@ public struct Struct: Hashable, Sendable {
         values[field.index].isNull ? field.schema.defaultValue : values[field.index]
     }
 
-    /// Sets a field. Throws if the schema has no such field or the value is invalid for it.
+    /// Sets a field. Throws if the schema has no such field or the value is invalid for the field.
     public mutating func put(_ name: String, _ value: Value) throws(ConnectError) {
         guard let field = schema.field(name) else {
             throw ConnectError(.data, "The schema \(schema) has no field '\(name)'.")
@@ -158,7 +161,7 @@ public struct SchemaAndValue: Hashable, Sendable {
 
     public init(_ contents: Struct) { self.init(contents.schema, .struct(contents)) }
 
-    /// No schema and no value, as in a tombstone.
+    /// A null value without a schema, such as the value of a tombstone.
     public static var null: SchemaAndValue { SchemaAndValue(nil, .null) }
 }
 

@@ -1,19 +1,21 @@
-/// A failure of a plug-in or of the worker. Its text appears in the task's status and in the log, so it must not
-/// contain a password.
+/// A failure of a plug-in or of the worker. The error's text appears in the task's status and in the log, so the text
+/// must not contain a password.
 public struct ConnectError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The category of a failure, which determines how the worker handles it.
     public enum Kind: Hashable, Sendable {
         /// The configuration is invalid. A restart does not help.
         case config
-        /// One record cannot be processed. `errors.tolerance=all` skips it if a converter or a transform failed.
+        /// One record cannot be processed. `errors.tolerance=all` skips the record if a converter or a transform
+        /// failed.
         case data
         /// The same call may succeed later, for example after a database has restarted.
         case retriable
-        /// The task cannot continue. The worker may restart it with backoff.
+        /// The task cannot continue. The worker may restart the task with backoff.
         case failed
         /// The task cannot continue until an operator acts, for example because continuing would lose records.
         case fatal
-        /// The call ended early because the worker is stopping the task. This is not reported as a failure.
+        /// The call ended early because the worker is stopping the task. The worker does not report an interruption as
+        /// a failure.
         case interrupted
     }
 

@@ -1,6 +1,6 @@
 /// A serializer of keys or values. Each task has its own instances and uses them on one thread.
 public protocol Converter: AnyObject {
-    /// Serializes a key or a value. Nil is Kafka's null.
+    /// Serializes a key or a value. A nil result produces a null key or value in Kafka.
     func encode(_ data: SchemaAndValue, topic: String) throws(ConnectError) -> [UInt8]?
     /// Deserializes a key or a value, which is untrusted input.
     func decode(_ bytes: [UInt8]?, topic: String) throws(ConnectError) -> SchemaAndValue
@@ -41,11 +41,11 @@ extension HeaderConverter where Self: Converter {
 
 /// A single message transform (KIP-66). Each task has its own instances and uses them on one thread.
 public protocol Transformation: AnyObject {
-    /// Returns the changed record, or nil to drop it.
+    /// Returns the changed record, or nil to drop the record.
     func apply(_ record: ConnectRecord) throws(ConnectError) -> ConnectRecord?
 }
 
-/// A condition that selects the records to which a transform applies (KIP-585). It is Kafka's `Predicate`.
+/// A condition that selects the records to which a transform applies (KIP-585). It corresponds to Kafka's `Predicate`.
 public protocol RecordPredicate: AnyObject {
     func test(_ record: ConnectRecord) throws(ConnectError) -> Bool
 }

@@ -1,4 +1,4 @@
-/// A plug-in's descriptor and the means of creating its instances. A module exports its plug-ins as `[Plugin]`.
+/// A plug-in's descriptor and the factory that creates its instances. A module exports its plug-ins as `[Plugin]`.
 public struct Plugin: Sendable {
     /// The role of a plug-in. The raw value is the `type` in the REST API.
     public enum Kind: String, Sendable, CaseIterable {

@@ -3,7 +3,7 @@ public struct PluginRegistry: Sendable {
     /// All plug-ins, sorted by class name.
     public let plugins: [Plugin]
 
-    /// Creates a registry. A plug-in replaces an earlier one of the same kind and class name.
+    /// Creates a registry. A plug-in replaces any earlier plug-in of the same kind and class name.
     public init(_ plugins: [Plugin]) {
         let unique = Dictionary(plugins.map { ("\($0.descriptor.className) \($0.kind)", $0) }) {
             _, last in last
@@ -11,7 +11,7 @@ public struct PluginRegistry: Sendable {
         self.plugins = unique.sorted { $0.key < $1.key }.map(\.value)
     }
 
-    /// Returns the plug-in of one of `kinds` with this class name or alias.
+    /// Returns the plug-in that has this class name or alias and whose kind is in `kinds`.
     ///
     /// - Throws: an error of the kind `config` that lists the available plug-ins, if the name is unknown or ambiguous.
     public func plugin(named name: String, kinds: [Plugin.Kind] = Plugin.Kind.allCases)
@@ -43,7 +43,7 @@ public struct PluginRegistry: Sendable {
     ) throws(ConnectError) -> any Converter {
         let plugin = try plugin(named: name, kinds: [.converter])
         guard case .converter(let make) = plugin.factory else {
-            preconditionFailure("The kind was checked.")
+            preconditionFailure("The lookup returned a plug-in of the wrong kind.")
         }
         return try make(plugin.descriptor.config.parse(properties), isKey)
     }
@@ -53,7 +53,7 @@ public struct PluginRegistry: Sendable {
     ) throws(ConnectError) -> any HeaderConverter {
         let plugin = try plugin(named: name, kinds: [.headerConverter])
         guard case .headerConverter(let make) = plugin.factory else {
-            preconditionFailure("The kind was checked.")
+            preconditionFailure("The lookup returned a plug-in of the wrong kind.")
         }
         return try make(plugin.descriptor.config.parse(properties))
     }
@@ -63,7 +63,7 @@ public struct PluginRegistry: Sendable {
     ) throws(ConnectError) -> any Transformation {
         let plugin = try plugin(named: name, kinds: [.transformation])
         guard case .transformation(let make) = plugin.factory else {
-            preconditionFailure("The kind was checked.")
+            preconditionFailure("The lookup returned a plug-in of the wrong kind.")
         }
         return try make(plugin.descriptor.config.parse(properties))
     }
@@ -73,7 +73,7 @@ public struct PluginRegistry: Sendable {
     {
         let plugin = try plugin(named: name, kinds: [.predicate])
         guard case .predicate(let make) = plugin.factory else {
-            preconditionFailure("The kind was checked.")
+            preconditionFailure("The lookup returned a plug-in of the wrong kind.")
         }
         return try make(plugin.descriptor.config.parse(properties))
     }

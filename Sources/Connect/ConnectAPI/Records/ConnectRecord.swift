@@ -1,11 +1,12 @@
 /// The part of a source or sink record that transforms read and change.
 public struct ConnectRecord: Hashable, Sendable {
     public var topic: String
-    /// The Kafka partition. If it is nil in a source record, the producer selects one.
+    /// The Kafka partition. If a source record has no partition, the producer selects the partition.
     public var partition: Int32?
     public var key: SchemaAndValue
     public var value: SchemaAndValue
-    /// The milliseconds since the Unix epoch. If it is nil in a source record, the producer uses the current time.
+    /// The record's timestamp in milliseconds since the Unix epoch. If a source record has no timestamp, the producer
+    /// uses the current time.
     public var timestamp: Int64?
     /// The headers in order. Keys may repeat.
     public var headers: [Header]
@@ -40,7 +41,7 @@ public struct Header: Hashable, Sendable {
 /// A record that a source task produces, with its position in the source system.
 public struct SourceRecord: Hashable, Sendable {
     public var sourcePartition: SourcePartition
-    /// The position from which a restarted task continues once Kafka has this record and all earlier ones.
+    /// The position from which a restarted task continues once Kafka has this record and all earlier records.
     ///
     /// Nil leaves the position unchanged. The worker commits transactions only between polls, unless the connector
     /// defines the boundaries, so a task can save allocations by setting the offset only on the last record of a poll.
@@ -90,7 +91,7 @@ public struct SinkPartition: Hashable, Comparable, Sendable, CustomStringConvert
     }
 }
 
-/// The place at which Kafka stored a source record.
+/// The topic, partition and offset at which Kafka stored a source record.
 public struct RecordPosition: Hashable, Sendable {
     public var topic: String
     public var partition: Int32

@@ -2,7 +2,7 @@ package import TextFormats
 
 /// A position in a source system, as a flat map of primitive values, such as `["position": .int64(120)]`.
 ///
-/// Offsets are stored as JSON, so every integer is read back as `.int64`. Use `Value.integer` to read one.
+/// Offsets are stored as JSON, so every integer is read back as `.int64`. Use `Value.integer` to read an integer entry.
 public struct SourceOffset: Hashable, Sendable, ExpressibleByDictionaryLiteral,
     CustomStringConvertible
 {

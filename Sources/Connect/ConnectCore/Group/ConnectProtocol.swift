@@ -3,14 +3,16 @@ internal import Model
 
 /// A version of the protocol between the workers of a group. It corresponds to Kafka's `ConnectProtocolCompatibility`.
 public enum GroupProtocol: String, CaseIterable, Sendable {
-    /// Every worker stops all its jobs before each rebalance.
+    /// Every worker stops all its connectors and tasks before each rebalance.
     case eager
-    /// Only the jobs that must move are stopped (KIP-415).
+    /// Workers stop only the connectors and tasks that must move (KIP-415).
     case compatible
-    /// Like `compatible`, and Kafka's workers also verify the signatures of internal requests (KIP-507).
+    /// Workers rebalance as with `compatible`. Kafka's workers also verify the signatures of internal requests
+    /// (KIP-507).
     case sessioned
 
-    /// This protocol and all older ones, in order of preference. The group uses the first that all members offer.
+    /// This protocol and all older protocols, in order of preference. The group uses the first protocol that all
+    /// members offer.
     public var withFallbacks: [GroupProtocol] {
         Self.allCases.filter { $0.version <= version }.reversed()
     }
@@ -18,7 +20,7 @@ public enum GroupProtocol: String, CaseIterable, Sendable {
     /// The name in JoinGroup and SyncGroup requests. The raw value is the name in the setting `connect.protocol`.
     public var wireName: String { self == .eager ? "default" : rawValue }
 
-    /// The first field of the protocol's messages.
+    /// The version number with which the protocol's messages start.
     fileprivate var version: Int16 {
         switch self {
         case .eager: 0
@@ -30,17 +32,19 @@ public enum GroupProtocol: String, CaseIterable, Sendable {
 
 /// The assignment that the leader sends to one worker (KIP-415). It corresponds to Kafka's `ExtendedAssignment`.
 public struct WorkerAssignment: Hashable, Sendable {
-    /// True if the leader could not read the config topic as far as a member had. All workers then rejoin.
+    /// True if a member had read the config topic further than the leader could. All workers must then rejoin.
     public var hasConfigMismatch = false
     /// The leader's member ID.
     public var leader: String
     public var leaderURL: String
-    /// The offset up to which a worker must have read the config topic before it starts a job.
+    /// The offset up to which a worker must have read the config topic before it starts a connector or task.
     public var configOffset: Int64
-    /// The jobs that the worker receives in addition to those that it has. With `eager`, they replace those.
+    /// The connectors and tasks that are added to the worker's assignment. With the `eager` protocol, they replace the
+    /// previous assignment.
     public var added: [Job] = []
     public var revoked: [Job] = []
-    /// The time after which the worker must rejoin, because the jobs of a lost worker are unassigned. Zero means never.
+    /// The delay after which the worker must rejoin, so that the leader can reassign the connectors and tasks of a lost
+    /// worker. Zero means that no rejoin is scheduled.
     public var delay = Duration.zero
 
     public init(leader: String, leaderURL: String, configOffset: Int64) {
@@ -80,7 +84,7 @@ public struct WorkerAssignment: Hashable, Sendable {
 public struct WorkerMetadata: Hashable, Sendable {
     public var url: String
     public var configOffset: Int64
-    /// The jobs that the worker has.
+    /// The connectors and tasks that are currently assigned to the worker.
     public var jobs: [Job]
 
     public init(url: String, configOffset: Int64, jobs: [Job]) {
@@ -119,7 +123,7 @@ extension ByteWriter {
         self.bytes(bytes)
     }
 
-    /// Writes jobs as pairs of a connector and its task numbers, in which -1 is the connector itself.
+    /// Writes each connector's name followed by its task numbers. The number -1 stands for the connector itself.
     fileprivate mutating func jobs(_ jobs: [Job]) {
         let groups = Dictionary(grouping: jobs, by: \.connector).sorted { $0.key < $1.key }
         int32(Int32(groups.count))

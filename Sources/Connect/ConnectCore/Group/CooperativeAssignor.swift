@@ -1,11 +1,12 @@
 public import Model
 
-/// The leader's assignment of jobs to workers. It corresponds to Kafka's `IncrementalCooperativeAssignor` (KIP-415).
+/// The assignor with which the leader distributes jobs (connectors and tasks) over the workers. It corresponds to
+/// Kafka's `IncrementalCooperativeAssignor` (KIP-415).
 ///
-/// A job is assigned only if no member has it. A move therefore takes two rebalances: the first revokes the job, and
-/// the second assigns it. Connectors and tasks are balanced separately.
+/// The assignor assigns a job only if no member currently owns it. Moving a job therefore takes two rebalances: the
+/// first revokes the job, and the second assigns it. Connectors and tasks are balanced separately.
 public struct CooperativeAssignor: Sendable {
-    /// How long the jobs of a lost worker wait for it to return.
+    /// How long the connectors and tasks of a lost worker stay unassigned, in case that worker returns.
     private let lostWorkerDelay: Duration
     /// The URL of each job's worker after the last assignment that this worker computed.
     private var previousOwners: [Job: String] = [:]
@@ -13,7 +14,7 @@ public struct CooperativeAssignor: Sendable {
 
     public init(lostWorkerDelay: Duration) { self.lostWorkerDelay = lostWorkerDelay }
 
-    /// Discards the history, which is out of date once another worker has been the leader.
+    /// Discards the previous assignment, which is out of date once another worker has been the leader.
     public mutating func reset() { (previousOwners, delayEndsAt) = ([:], nil) }
 
     /// Returns an assignment for each of `members`, which must not be empty. `template` supplies the leader's fields.
@@ -23,7 +24,8 @@ public struct CooperativeAssignor: Sendable {
         var results = members.map { _ in template }
         var claims = Dictionary(uniqueKeysWithValues: jobs.map { ($0, 0) })
         for member in members { for job in Set(member.jobs) { claims[job]? += 1 } }
-        // A job that two members claim is revoked from both, because only one of them may be current.
+        // A job that two members claim is revoked from both members, because the leader cannot tell which claim is
+        // stale.
         var kept = members.map { Set($0.jobs).filter { claims[$0] == 1 }.sorted() }
         for index in members.indices {
             results[index].revoked = Set(members[index].jobs).subtracting(kept[index]).sorted()
@@ -31,7 +33,7 @@ public struct CooperativeAssignor: Sendable {
         var free = jobs.filter { claims[$0] == 0 }
         let waiting = holdBackLostJobs(&free, members, now: now)
         if lostWorkerDelay > .zero {
-            // A worker that has restarted receives its earlier jobs.
+            // A restarted worker gets back the connectors and tasks that it ran before.
             free.removeAll { job in
                 let owner = members.firstIndex { $0.url == previousOwners[job] && $0.jobs.isEmpty }
                 if let owner { results[owner].added.append(job) }
@@ -65,8 +67,8 @@ public struct CooperativeAssignor: Sendable {
         return lost
     }
 
-    /// Assigns the free jobs of one kind to the least loaded members. It then revokes jobs until the loads will differ
-    /// by at most one after the next rebalance.
+    /// Assigns the free jobs of one kind to the least loaded members. The method then revokes jobs until the loads will
+    /// differ by at most one after the next rebalance.
     private static func distribute(
         _ free: [Job], isTask: Bool, _ kept: inout [[Job]], _ results: inout [WorkerAssignment],
         rebalances: Bool
@@ -74,19 +76,19 @@ public struct CooperativeAssignor: Sendable {
         var loads = kept.indices.map {
             (kept[$0] + results[$0].added).count { $0.isTask == isTask }
         }
-        func least() -> Int { loads.indices.min { loads[$0] < loads[$1] } ?? 0 }
+        func leastLoaded() -> Int { loads.indices.min { loads[$0] < loads[$1] } ?? 0 }
         for job in free {
-            let member = least()
+            let member = leastLoaded()
             results[member].added.append(job)
             loads[member] += 1
         }
         while rebalances, let most = loads.indices.max(by: { loads[$0] < loads[$1] }),
-            loads[most] - loads[least()] > 1
+            loads[most] - loads[leastLoaded()] > 1
         {
-            let receiver = least()
+            let receiver = leastLoaded()
             if let index = results[most].added.lastIndex(where: { $0.isTask == isTask }) {
                 results[receiver].added.append(results[most].added.remove(at: index))
-            } else if let index = surplus(of: kept[most], isTask: isTask) {
+            } else if let index = indexToRevoke(from: kept[most], isTask: isTask) {
                 results[most].revoked.append(kept[most].remove(at: index))
             }
             loads[most] -= 1
@@ -94,9 +96,9 @@ public struct CooperativeAssignor: Sendable {
         }
     }
 
-    /// Returns the index of the job to revoke. It belongs to the connector with the most jobs on this worker, so that
-    /// each connector's tasks spread over the workers.
-    private static func surplus(of jobs: [Job], isTask: Bool) -> Int? {
+    /// Returns the index of the job to revoke. The job belongs to the connector with the most jobs on this worker, so
+    /// that each connector's tasks spread over the workers.
+    private static func indexToRevoke(from jobs: [Job], isTask: Bool) -> Int? {
         let candidates = jobs.indices.filter { jobs[$0].isTask == isTask }
         let counts = Dictionary(candidates.map { (jobs[$0].connector, 1) }, uniquingKeysWith: +)
         return candidates.max {

@@ -4,7 +4,7 @@ public import Model
 /// rebalance logic of `DistributedHerder`.
 ///
 /// The driver passes in events, and then calls `advance` and performs the effects. At most one request to the
-/// coordinator is in flight. After `disconnect`, the driver must discard the response to that request.
+/// coordinator is in flight. After `disconnect`, the driver must discard the response to the request in flight.
 public struct WorkerMembership: Sendable {
     /// The worker's group settings. Names in brackets are the corresponding worker properties.
     public struct Configuration: Hashable, Sendable {
@@ -49,7 +49,7 @@ public struct WorkerMembership: Sendable {
         case unjoined
         case joining
         case readingConfig([(id: Identifier, metadata: WorkerMetadata)])
-        /// The worker must send SyncGroup. It is the leader unless the list of members is empty.
+        /// The worker must send SyncGroup. The list of members is empty unless the worker is the leader.
         case assigning([(id: Identifier, metadata: WorkerMetadata)])
         case syncing
         case stable
@@ -62,13 +62,13 @@ public struct WorkerMembership: Sendable {
     public private(set) var generation: Int32 = -1
     /// The protocol that the coordinator selected for `generation`.
     public private(set) var groupProtocol: GroupProtocol
-    /// The jobs that this worker may run.
+    /// The connectors and tasks that this worker may run.
     public private(set) var jobs: Set<Job> = []
-    /// The last assignment, or nil if there was none since the worker started or lost its membership.
+    /// The latest assignment, or nil if the worker has received no assignment since it started or lost its membership.
     public private(set) var assignment: WorkerAssignment?
     public private(set) var coordinator: Endpoint?
     public private(set) var rebalanceCount = 0
-    /// The time at which the coordinator may have removed this member.
+    /// The time at which the session expires, after which the coordinator may have removed this member.
     public private(set) var sessionEndsAt = Instant.distantFuture
     private var state = State.unjoined
     private var assignor: CooperativeAssignor
@@ -116,7 +116,8 @@ public struct WorkerMembership: Sendable {
         (memberID, self.generation, groupProtocol) = (id, generation, selected)
         renewSession(now)
         state = members.isEmpty ? .assigning([]) : .readingConfig(members.sorted { $0.id < $1.id })
-        // Without a history, the assignor holds back no jobs, which an eager assignment could not express.
+        // An eager assignment cannot express a delay. Resetting the assignor makes it reassign the connectors and tasks
+        // of lost workers at once.
         if members.isEmpty || selected == .eager { assignor.reset() }
         if !members.isEmpty { effects.append(.readConfig) }
     }
@@ -144,7 +145,7 @@ public struct WorkerMembership: Sendable {
         renewSession(now)
     }
 
-    /// Handles an error response to the request in flight. Nil means that there was no valid response.
+    /// Handles an error response to the request in flight. A nil `code` means that no valid response arrived.
     ///
     /// - Parameter assignedID: The member ID of a JoinGroup response.
     public mutating func requestFailed(
@@ -169,8 +170,8 @@ public struct WorkerMembership: Sendable {
 
     /// Returns the effects that are due.
     ///
-    /// - Parameter hasReleasedJobs: Whether all jobs that are not in `jobs` have stopped. The worker does not rejoin
-    ///   before that, because the next rebalance gives these jobs to other workers.
+    /// - Parameter hasReleasedJobs: Whether all jobs that are not in `jobs` have stopped. The worker rejoins only after
+    ///   they have stopped, because the next rebalance gives these jobs to other workers.
     public mutating func advance(_ config: ClusterConfigState, hasReleasedJobs: Bool, now: Instant)
         -> [Effect]
     {
@@ -190,7 +191,7 @@ public struct WorkerMembership: Sendable {
         return effects
     }
 
-    /// Returns the time of the next call of `advance`, if no event occurs before.
+    /// Returns the time at which the driver must call `advance` again, unless an event occurs earlier.
     public func nextDeadline(now: Instant) -> Instant {
         min(
             sessionEndsAt, rejoinAt,
@@ -217,7 +218,8 @@ public struct WorkerMembership: Sendable {
                 effects.append(.heartbeat)
             }
         case .joining, .syncing:
-            // The coordinator delays these responses, so only a lookup can show that it has failed.
+            // The coordinator holds JoinGroup and SyncGroup responses for a long time, so the worker repeats
+            // FindCoordinator to detect a failed coordinator.
             guard now >= nextHeartbeat else { return }
             nextHeartbeat = now + configuration.heartbeatInterval
             findCoordinator()
@@ -248,7 +250,8 @@ public struct WorkerMembership: Sendable {
         isLookupInFlight = true
     }
 
-    /// A response that waited while the process was suspended does not renew a session that has ended meanwhile.
+    /// Extends the session unless it has already expired. A response that was queued while the process was suspended
+    /// must not revive an expired session.
     private mutating func renewSession(_ now: Instant) {
         if now < sessionEndsAt { sessionEndsAt = now + configuration.sessionTimeout }
     }
@@ -259,7 +262,7 @@ public struct WorkerMembership: Sendable {
         effects.append(.disconnect)
     }
 
-    /// Gives up all jobs, because the group may have assigned them to other workers.
+    /// Gives up all connectors and tasks, because the group may have assigned them to other workers.
     private mutating func loseJobs() {
         (jobs, assignment, state) = ([], nil, .unjoined)
         (sessionEndsAt, rejoinAt) = (.distantFuture, .distantFuture)

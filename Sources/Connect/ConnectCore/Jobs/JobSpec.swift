@@ -1,14 +1,15 @@
-/// The input of one run of a connector or a task.
+/// The configuration with which the worker starts a connector or a task.
 public struct JobSpec: Hashable, Sendable {
     public let job: Job
     /// The connector's settings, with config provider variables unresolved.
     public let connectorSettings: JobSettings
-    /// The task's settings. They are empty for a connector.
+    /// The task's settings. The dictionary is empty for a connector.
     public let taskSettings: JobSettings
-    /// The offset in the config topic at which the settings took effect. The job restarts when it changes.
+    /// The offset in the config topic at which the settings took effect. The connector or task restarts when this
+    /// offset changes.
     public let version: Int64
 
-    /// Returns nil if the job does not exist.
+    /// Returns nil if `config` does not contain the connector or task.
     init?(_ job: Job, in config: ClusterConfigState) {
         guard config.contains(job), let connector = config.connectors[job.connector] else {
             return nil
@@ -21,17 +22,18 @@ public struct JobSpec: Hashable, Sendable {
     }
 }
 
-/// The identity of one run of a job. Events of an earlier run are ignored.
+/// The identity of one run of a connector or a task, from a start to the following stop or failure. The supervisor
+/// ignores events that carry the ID of an earlier run.
 public struct RunID: Hashable, Sendable {
     public let job: Job
     let number: Int
 }
 
-/// The reason why a run of a job failed.
+/// The reason why a connector or a task failed.
 public struct JobFailure: Hashable, Sendable {
-    /// The text for the job's status.
+    /// The error text that the status shows.
     public let trace: String
-    /// False if a restart cannot help, so the job stays failed until an operator acts.
+    /// False if a restart cannot help, so the connector or task stays failed until an operator acts.
     public let isRestartable: Bool
 
     public init(trace: String, isRestartable: Bool) {
@@ -39,13 +41,13 @@ public struct JobFailure: Hashable, Sendable {
     }
 }
 
-/// The schedule on which failed jobs restart.
+/// The backoff and the attempt limit for restarting failed connectors and tasks.
 public struct RestartPolicy: Hashable, Sendable {
-    /// The delay after the first failure. It doubles with each further one.
+    /// The restart delay after the first failure. The delay doubles with each consecutive failure.
     public var backoff = Duration.seconds(2)
-    /// The maximum delay. A job that has run for this long starts again at `backoff`.
+    /// The maximum restart delay. After a connector or task has run for this long, its delay is reset to `backoff`.
     public var backoffMax = Duration.seconds(60)
-    /// The maximum number of consecutive restarts, or nil for no limit. Zero is Kafka's behaviour.
+    /// The maximum number of consecutive restarts, or nil for no limit. Zero disables restarts, as in Kafka.
     public var attemptsMax: Int?
 
     public init() {}

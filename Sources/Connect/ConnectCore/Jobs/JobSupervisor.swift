@@ -1,18 +1,19 @@
 public import Model
 
-/// The state machine that starts, stops, pauses and restarts the jobs of one worker.
+/// The state machine that starts, stops, pauses and restarts the jobs (connectors and tasks) of one worker.
 ///
-/// `reconcile` compares what runs with the config topic and the assignment, so the order and the batching of changes do
-/// not matter. A job has at most one run on a worker: a new run starts only after the previous one has ended.
+/// `reconcile` compares the running jobs with the config topic and the assignment, so the order and the batching of
+/// changes do not matter. A job has at most one run on a worker: a new run starts only after the previous run has
+/// ended.
 public struct JobSupervisor: Sendable {
     public enum Effect: Hashable, Sendable {
-        /// Starts a run, which must eventually be reported to `ended`.
+        /// Starts a connector or task. The driver must call `ended` when the run has ended.
         case start(RunID, JobSpec, isPaused: Bool)
         case stop(RunID)
         case setPaused(RunID, Bool)
         /// Writes a job's status. A nil state deletes the status.
         case report(Job, JobStatus.State?, trace: String?)
-        /// Has the leader write a connector's tasks, and then calls `publicationEnded`.
+        /// Asks the leader to write a connector's task configurations. The driver must then call `publicationEnded`.
         case publishTasks(String, [JobSettings])
     }
 
@@ -38,9 +39,10 @@ public struct JobSupervisor: Sendable {
         var isRestartRequested = false
         var failures = 0
         var reported: (state: JobStatus.State, trace: String?)?
-        /// The tasks that a connector's run has generated.
+        /// The task configurations that the running connector has generated.
         var proposedTasks: [JobSettings]?
-        /// The earliest time to publish tasks. It is in the distant future while a request is in flight.
+        /// The earliest time at which the task configurations may be sent to the leader. It is in the distant future
+        /// while a request is in flight.
         var publishAt = Instant.zero
     }
 
@@ -53,10 +55,10 @@ public struct JobSupervisor: Sendable {
 
     public init(_ policy: RestartPolicy) { self.policy = policy }
 
-    /// Returns true if the worker has no jobs other than `assigned`.
+    /// Returns true if every connector and task outside `assigned` has stopped.
     public func hasOnly(_ assigned: Set<Job>) -> Bool { entries.keys.allSatisfy(assigned.contains) }
 
-    /// Returns the time of the next call of `reconcile`, if no event occurs before.
+    /// Returns the time at which the driver must call `reconcile` again, unless an event occurs earlier.
     public func nextDeadline(now: Instant) -> Instant {
         let deadlines = entries.values.map {
             if case .failed(_, let time) = $0.phase { time } else { $0.publishAt }
@@ -98,7 +100,7 @@ public struct JobSupervisor: Sendable {
         entries[run.job] = entry
     }
 
-    /// Restarts a job. Returns false if this worker does not have it.
+    /// Restarts a connector or task. Returns false if it is not assigned to this worker.
     @discardableResult
     public mutating func restart(_ job: Job, onlyIfFailed: Bool = false) -> Bool {
         guard let phase = entries[job]?.phase else { return false }
@@ -107,7 +109,7 @@ public struct JobSupervisor: Sendable {
         return true
     }
 
-    /// Makes the supervisor report a job's status again, because the status topic has a wrong one.
+    /// Makes the supervisor report a job's status again, because the status topic contains a stale status.
     public mutating func invalidateStatus(of job: Job) { entries[job]?.reported = nil }
 
     private func isActive(_ run: RunID) -> Bool {
@@ -118,7 +120,8 @@ public struct JobSupervisor: Sendable {
 
     /// Returns the effects that bring the worker's jobs in line with `assigned` and `config`.
     ///
-    /// - Parameter mayStart: False while `config` is older than the assignment. Jobs then only stop.
+    /// - Parameter mayStart: False while `config` is older than the assignment. The supervisor then stops jobs, but
+    ///   starts no job.
     public mutating func reconcile(
         _ assigned: Set<Job>, _ config: ClusterConfigState, mayStart: Bool, now: Instant
     ) -> [Effect] {
@@ -201,8 +204,8 @@ public struct JobSupervisor: Sendable {
         effects.append(.report(job, state, trace: trace))
     }
 
-    /// Tasks are also written again if only the connector's settings changed, because they include the converters and
-    /// the transforms.
+    /// Sends a connector's task configurations to the leader if they have changed. A change of only the connector's
+    /// settings also requires this, because tasks take their converters and transforms from those settings.
     private mutating func publishTasks(
         _ entry: inout Entry, _ name: String, _ connector: ClusterConfigState.Connector,
         _ target: TargetState,

@@ -4,10 +4,10 @@ public struct ClusterConfigState: Sendable {
     /// A connector and its committed tasks.
     public struct Connector: Hashable, Sendable {
         public var settings: JobSettings
-        /// The offset of the record with `settings`.
+        /// The offset of the config record that contains `settings`.
         public var version: Int64
         public var tasks: [JobSettings] = []
-        /// The offset of the commit record of `tasks`. A task restarts when it changes.
+        /// The offset of the commit record of `tasks`. The tasks restart when this offset changes.
         public var taskGeneration: Int64 = -1
         /// The connector's settings when `tasks` were committed, or nil if there is no complete set of tasks.
         public var appliedSettings: JobSettings?
@@ -16,12 +16,13 @@ public struct ClusterConfigState: Sendable {
     }
 
     public private(set) var connectors: [String: Connector] = [:]
-    /// The offset after the last applied record, or -1 if there was none.
+    /// The offset after the last applied record, or -1 if no record was applied.
     public private(set) var offset: Int64 = -1
-    /// The value of `offset` after the last record that added or removed a job.
+    /// The value of `offset` after the last record that added or removed a connector or task.
     public private(set) var jobsChangedAt: Int64 = -1
     public private(set) var sessionKey: SessionKey?
-    /// The task count of each connector's last fencing record. It outlives the connector, because its tasks may too.
+    /// The task count of each connector's last fencing record. The count is kept after a connector is deleted, because
+    /// the connector's tasks may still be running.
     public private(set) var fencedTaskCounts: [String: Int] = [:]
     /// A target state may precede its connector in the topic (KIP-980).
     private var targetStates: [String: TargetState] = [:]
@@ -36,7 +37,7 @@ public struct ClusterConfigState: Sendable {
     /// All connectors and tasks, in ascending order.
     public var jobs: [Job] { connectors.keys.sorted().flatMap(jobs(of:)) }
 
-    /// Returns a connector's own job followed by its tasks, or nothing if it does not exist.
+    /// Returns the IDs of a connector and of its tasks, or an empty array if the connector does not exist.
     public func jobs(of name: String) -> [Job] {
         connectors[name].map { [Job(name)] + $0.tasks.indices.map { Job(name, task: $0) } } ?? []
     }
@@ -45,7 +46,8 @@ public struct ClusterConfigState: Sendable {
         connectors[job.connector].map { job.task.map($0.tasks.indices.contains) ?? true } ?? false
     }
 
-    /// Applies the record at `recordOffset`. Nil stands for a malformed record, which only advances the offset.
+    /// Applies the record at `recordOffset`. A nil `record` stands for a malformed record, which only advances the
+    /// offset.
     public mutating func apply(_ record: ConfigRecord?, at recordOffset: Int64) {
         offset = recordOffset + 1
         switch record {
@@ -68,8 +70,8 @@ public struct ClusterConfigState: Sendable {
         }
     }
 
-    /// Compaction can remove some records of a set of tasks. The connector then has no tasks until it generates them
-    /// again.
+    /// Makes the pending task configurations current. If compaction has removed some of them, the connector has no
+    /// tasks until it generates the configurations again.
     private mutating func commitTasks(of name: String, count: Int, at recordOffset: Int64) {
         let pending = uncommittedTasks.removeValue(forKey: name) ?? [:]
         guard var connector = connectors[name] else { return }

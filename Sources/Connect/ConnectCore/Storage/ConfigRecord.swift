@@ -4,13 +4,14 @@ internal import TextFormats
 
 /// A record of the config topic, in the format of Kafka's `KafkaConfigBackingStore`.
 public enum ConfigRecord: Hashable, Sendable {
-    /// A connector's settings. Nil deletes the connector.
+    /// A connector's settings. Nil settings delete the connector.
     case connector(String, JobSettings?)
     /// A task's settings, which take effect with the next `commit` of its connector.
     case task(Job, JobSettings)
     case commit(String, taskCount: Int)
     case targetState(String, TargetState?)
-    /// The number of tasks that may now run, written after all earlier ones were fenced (KIP-618).
+    /// The number of tasks that may now run. The leader writes this record after it has fenced the producers of all
+    /// earlier tasks (KIP-618).
     case fencing(String, taskCount: Int)
     case restart(String, includesTasks: Bool, onlyFailed: Bool)
     case sessionKey(SessionKey)
@@ -70,7 +71,8 @@ public enum ConfigRecord: Hashable, Sendable {
 
     /// Decodes a record. Returns nil if its key is unknown or its value is malformed.
     public init?(_ entry: LogEntry) {
-        // An assignment cannot contain a longer name, so such a connector would prevent every rebalance.
+        // An assignment encodes the length of a connector's name in 16 bits, so a longer name would make every
+        // rebalance fail.
         guard entry.key.count <= Int16.max, let key = entry.keyText else { return nil }
         let record: ConfigRecord?
         if let bytes = entry.value {

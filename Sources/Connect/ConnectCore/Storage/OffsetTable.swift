@@ -5,7 +5,7 @@ internal import TextFormats
 /// The source offsets of all connectors, built from the records of an offsets topic or file.
 ///
 /// A Java worker looks up a partition by the bytes of its key, whose member order depends on the connector's map type.
-/// This table compares parsed keys, and writes updates under the bytes that it has read.
+/// This table compares parsed keys, and writes updates under the same key bytes that it has read.
 public struct OffsetTable: Sendable {
     private struct Stored {
         var keys: [SharedBytes] = []
@@ -16,7 +16,7 @@ public struct OffsetTable: Sendable {
 
     public init() {}
 
-    /// Applies a record. Returns false if it is malformed.
+    /// Applies a record. Returns false if the record is malformed.
     @discardableResult
     public mutating func apply(_ entry: LogEntry) -> Bool {
         let offset = entry.value.flatMap(JSONValue.init(bytes:)).flatMap(SourceOffset.init(json:))
@@ -37,7 +37,8 @@ public struct OffsetTable: Sendable {
         connectors[connector]?.compactMapValues(\.offset) ?? [:]
     }
 
-    /// Returns the records that store `offsets`, sorted by key. A nil offset is a reset.
+    /// Returns the records that store `offsets`, sorted by key. A nil offset produces a tombstone, which resets the
+    /// partition.
     public func entries(
         storing offsets: [SourcePartition: SourceOffset?], of connector: String
     ) throws(ConnectError) -> [LogEntry] {

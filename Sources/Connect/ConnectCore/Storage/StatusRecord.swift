@@ -3,7 +3,8 @@ public import ConnectAPI
 public import Model
 package import TextFormats
 
-/// The details of a running task that Kafka's status lacks. Kafka's workers ignore them in the status topic.
+/// The details of a running task that Kafka's status lacks. Kafka's workers ignore these additional fields in the
+/// status topic.
 public struct TaskActivity: Hashable, Sendable {
     /// The progress of a long operation, such as a snapshot.
     public var progress: TaskProgress?
@@ -14,7 +15,7 @@ public struct TaskActivity: Hashable, Sendable {
 
     public init() {}
 
-    /// The members `retrying`, `progress` and `warnings` of a status. Those without a value are omitted.
+    /// The JSON members `retrying`, `progress` and `warnings` of a status. Members without a value are omitted.
     package var members: [JSONValue.Member] {
         let progress = progress.map {
             JSONValue([
@@ -72,7 +73,7 @@ public struct JobStatus: Hashable, Sendable {
 
 /// A record of the status topic, in the format of Kafka's `KafkaStatusBackingStore`.
 public enum StatusRecord: Hashable, Sendable {
-    /// The status of a job, or nil if the job was deleted.
+    /// The status of a connector or task. A nil status is a tombstone for a deleted connector or task.
     case job(Job, JobStatus?)
     /// A topic that a task has used (KIP-558). A nil time removes the topic from the connector's list.
     case topic(String, Job, discoveredAt: Timestamp?)

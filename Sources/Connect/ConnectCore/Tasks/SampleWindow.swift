@@ -5,7 +5,7 @@ public import Model
 /// Like the sampled statistics of Kafka's metrics, it keeps two consecutive periods of 30 seconds. Its results
 /// therefore cover the last 30 to 60 seconds.
 public struct SampleWindow: Sendable {
-    /// The aggregates of at least one value.
+    /// The count, sum, minimum and maximum of one or more values.
     public struct Summary: Hashable, Sendable {
         public var count: Int
         public var sum: Double
@@ -39,7 +39,7 @@ public struct SampleWindow: Sendable {
         }
     }
 
-    /// Returns the aggregates of the recent values, or nil if there are none.
+    /// Returns the summary of the recent values, or nil if no value was recorded recently.
     public func summary(now: Instant) -> Summary? {
         recentPeriods(now: now).reduce(nil) { $0?.merging($1.summary) ?? $1.summary }
     }

@@ -3,11 +3,11 @@ public import ConnectAPI
 /// The source offsets of the batches that a task has passed to its producer. It corresponds to Kafka's
 /// `SubmittedRecords`.
 ///
-/// A batch's offsets become committable when Kafka has acknowledged all its records and those of all earlier batches.
-/// Records are identified by tokens, which count up from zero in the order of submission.
+/// A batch's offsets become committable when Kafka has acknowledged all records of that batch and of all earlier
+/// batches. Records are identified by tokens, which count up from zero in the order of submission.
 public struct SubmittedBatches: Sendable {
     private struct Batch {
-        /// The token after the batch's last one.
+        /// The token that follows the token of the batch's last record.
         let end: UInt64
         var unacknowledged: Int
         var offsets: [SourcePartition: SourceOffset]
@@ -26,7 +26,7 @@ public struct SubmittedBatches: Sendable {
     /// The number of records that Kafka has not acknowledged.
     public var unacknowledgedCount: Int { batches.reduce(0) { $0 + $1.unacknowledged } }
 
-    /// Adds a batch, which has no records if all were filtered.
+    /// Adds a batch. `recordCount` is zero if transforms filtered out all records of the batch.
     public mutating func submit(recordCount: Int, offsets: [SourcePartition: SourceOffset]) {
         guard recordCount > 0 else {
             if batches.isEmpty { return committable.merge(offsets) { $1 } }

@@ -1,4 +1,4 @@
-/// The unit of work that is assigned to a worker: a connector or one of its tasks.
+/// The ID of a connector or of one of its tasks. Workers are assigned both alike, and the code calls either a job.
 public struct Job: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let connector: String
     /// The task's number, or nil for the connector itself.

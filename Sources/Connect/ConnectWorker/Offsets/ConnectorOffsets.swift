@@ -3,8 +3,8 @@ internal import Telemetry
 
 /// The source offsets of one connector. It corresponds to Kafka's `ConnectorOffsetBackingStore`.
 ///
-/// A connector may have its own offsets topic (KIP-618). Its offsets then take precedence over those in the worker's
-/// topic, to which they are copied.
+/// A connector may have its own offsets topic (KIP-618). The offsets in that topic take precedence over the offsets in
+/// the worker's shared topic, which receives a copy.
 final class ConnectorOffsets {
     private let connector: String
     private let shared: OffsetStore
@@ -17,7 +17,7 @@ final class ConnectorOffsets {
 
     deinit { own?.close() }
 
-    /// The store whose offsets count.
+    /// The authoritative store: the connector's own topic if it has such a topic, and otherwise the shared store.
     var primary: OffsetStore { own ?? shared }
 
     func read(_ interruption: Interruption?) throws(ConnectError) -> [SourcePartition: SourceOffset]
@@ -30,14 +30,16 @@ final class ConnectorOffsets {
     func write(_ offsets: [SourcePartition: SourceOffset?], within timeout: Duration)
         throws(ConnectError)
     {
-        // A reset must reach the worker's topic first. Otherwise the copy there would take effect again.
+        // A reset must be written to the worker's shared topic first. Otherwise the old copy of the offset in that
+        // topic would take effect again.
         let resets = offsets.filter { $0.value == nil }
         if own != nil, !resets.isEmpty { try shared.write(resets, of: connector, within: timeout) }
         try primary.write(offsets, of: connector, within: timeout)
         copyToSharedStore(offsets, within: timeout)
     }
 
-    /// Copies offsets that the connector's own topic has. A failure is only logged, because the copy is not needed.
+    /// Copies offsets from the connector's own topic to the worker's shared topic. A failure is only logged, because
+    /// the connector's own topic is authoritative.
     func copyToSharedStore(_ offsets: [SourcePartition: SourceOffset?], within timeout: Duration) {
         guard own != nil else { return }
         do { try shared.write(offsets, of: connector, within: timeout) } catch {

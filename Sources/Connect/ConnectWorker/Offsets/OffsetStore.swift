@@ -8,7 +8,7 @@ internal import Ports
 private import Synchronization
 internal import Telemetry
 
-/// The source offsets in one file or topic. Its methods are thread-safe and block.
+/// The source offsets in one file or topic. The methods are thread-safe, and they block the calling thread.
 final class OffsetStore: Sendable {
     private enum Backing {
         case file(path: String)
@@ -38,7 +38,7 @@ final class OffsetStore: Sendable {
         try writeFile(path, entries)
     }
 
-    /// Creates a store that `open` must be called on.
+    /// Creates a store for an offsets topic. The caller must call `open` before it uses the store.
     init(topic: InternalTopic, client: ClientConfiguration, runtime: ClientRuntime, log: Log) {
         backing = .topic(
             topic.name,
@@ -46,7 +46,7 @@ final class OffsetStore: Sendable {
         )
     }
 
-    /// The name of the topic, or nil for a file.
+    /// The name of the offsets topic, or nil if the offsets are in a file.
     var topic: Identifier? { if case .topic(let name, _) = backing { name } else { nil } }
 
     /// Creates the topic if necessary, and starts to read it.
@@ -64,7 +64,7 @@ final class OffsetStore: Sendable {
         try opened.check("open the offsets topic \(name)", within: timeout, interruption)
     }
 
-    /// The error that describes the deletion of the topic, if it was deleted.
+    /// The error to report if the offsets topic was deleted, or nil if the topic exists.
     var topicDeletion: ClientError? {
         guard case .topic(_, let topicLog) = backing else { return nil }
         return topicLog.promise(of: ClientError?.self) { $1($0.deletion) }.wait(for: .seconds(10))
@@ -73,7 +73,7 @@ final class OffsetStore: Sendable {
 
     func close() { if case .topic(_, let topicLog) = backing { topicLog.post { $0.close() } } }
 
-    /// Returns a connector's offsets, including all that were written before this call.
+    /// Returns a connector's offsets, including all offsets that were written before this call.
     func offsets(of connector: String, _ interruption: Interruption?) throws(ConnectError)
         -> [SourcePartition: SourceOffset]
     {
@@ -93,7 +93,7 @@ final class OffsetStore: Sendable {
         }
     }
 
-    /// Stores offsets durably. A nil offset is a reset.
+    /// Stores offsets durably. A nil offset resets its partition.
     func write(
         _ offsets: [SourcePartition: SourceOffset?], of connector: String, within timeout: Duration
     ) throws(ConnectError) {

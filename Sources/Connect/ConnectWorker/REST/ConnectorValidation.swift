@@ -13,8 +13,8 @@ struct ConnectorValidation {
     private var entries: [ConfigEntry] = []
     private(set) var problems: [ConfigProblem] = []
 
-    /// Validates `raw`. It blocks, because a connector may check its external system. Throws if there is no such
-    /// connector class.
+    /// Validates the unresolved settings `raw`. The call blocks, because a connector may check its external system.
+    /// Throws if there is no such connector class.
     init(_ raw: JobSettings, worker: Worker, interruption: Interruption) throws(ConnectError) {
         (self.worker, self.raw, values) = (worker, raw, raw)
         plugin = try worker.plugin(for: raw)
@@ -27,17 +27,18 @@ struct ConnectorValidation {
             if plugin.kind == .sink { checkSink(common) } else { checkSource(common) }
             checkClients()
             if problems.isEmpty {
-                attempt("connector.class") { try $0.checkConnector(interruption) }
+                recordingProblem("connector.class") { try $0.checkConnector(interruption) }
             }
         }
         problems = problems.map { ConfigProblem($0.name, $0.message.masking(secrets)) }
     }
 
-    /// Resolves each variable separately, so that a failure belongs to its setting. Returns the secrets.
+    /// Resolves each variable separately, so that an error is reported for the setting that contains the variable.
+    /// Returns the values to mask.
     private mutating func resolveVariables() -> [String] {
         var secrets: [String] = []
         for (name, text) in raw.sorted(by: { $0.key < $1.key }) {
-            attempt(name) { validation in
+            recordingProblem(name) { validation in
                 let resolved = try ResolvedSettings(
                     [name: text], worker: validation.worker.config.properties)
                 validation.values[name] = resolved.values[name]
@@ -47,11 +48,12 @@ struct ConnectorValidation {
         return secrets.sorted { $0.utf8.count > $1.utf8.count }
     }
 
-    private mutating func attempt(_ name: String, _ body: (inout Self) throws -> Void) {
+    private mutating func recordingProblem(_ name: String, _ body: (inout Self) throws -> Void) {
         do { try body(&self) } catch { problems.append(ConfigProblem(name, "\(error)")) }
     }
 
-    /// Adds the settings of a definition under `prefix`, and returns them if they are valid.
+    /// Validates the settings under `prefix` against `definition`, and adds them to the result. Returns the parsed
+    /// settings, or nil if any setting is invalid.
     private mutating func check(
         _ definition: ConfigDefinition, prefix: String = "", group: String? = nil
     ) -> Config? {
@@ -63,7 +65,7 @@ struct ConnectorValidation {
         let own = values.withPrefix(prefix)
         for problem in definition.validate(own) {
             var message = problem.message
-            // The masking of secrets skips short values.
+            // A value from a config provider is hidden here, because the general masking of secrets skips short values.
             if let value = own[problem.name], value != raw[prefix + problem.name] {
                 message = message.replacing(
                     "Invalid value \(value) ", with: "Invalid value \(Password.mask) ")
@@ -71,7 +73,7 @@ struct ConnectorValidation {
             let found = ConfigProblem(prefix + problem.name, message)
             if !problems.contains(found) { problems.append(found) }
         }
-        // A failure repeats the problems above.
+        // A parse error would only repeat the problems that were just added.
         do { return try definition.parse(own) } catch { return nil }
     }
 
@@ -80,7 +82,7 @@ struct ConnectorValidation {
             WorkerSetting.keyConverter, WorkerSetting.valueConverter, WorkerSetting.headerConverter,
         ] {
             let (name, settings) = RecordPipeline.converter(key, values, worker: worker.config)
-            attempt(key.name) {
+            recordingProblem(key.name) {
                 if key.name == WorkerSetting.headerConverter.name {
                     _ = try $0.worker.plugins.makeHeaderConverter(name, properties: settings)
                 } else {
@@ -102,7 +104,8 @@ struct ConnectorValidation {
                     checkAlias(alias, in: list, predicates: predicates)
                     continue
                 }
-                // The names of the alias's settings and of their group would reveal the provided value.
+                // This alias comes from a config provider. The names of its settings and of their group would reveal
+                // the provided value, so the result contains only a general error.
                 var hidden = self
                 hidden.problems = []
                 hidden.checkAlias(alias, in: list, predicates: predicates)
@@ -137,7 +140,7 @@ struct ConnectorValidation {
                 ConfigProblem(
                     prefix + "negate", "There is no predicate to negate. Set \(prefix)predicate."))
         }
-        attempt(prefix + "type") {
+        recordingProblem(prefix + "type") {
             let plugins = $0.worker.plugins
             let plugin = try plugins.plugin(
                 named: own[type], kinds: [isTransform ? .transformation : .predicate])
@@ -152,7 +155,8 @@ struct ConnectorValidation {
         }
     }
 
-    /// Consumers cannot join the group of the workers, which has another protocol type.
+    /// Rejects a sink whose consumer group is the workers' own group. Consumers cannot join that group, because it has
+    /// another protocol type.
     private mutating func checkConsumerGroup() {
         let group = ClientSettings(worker: worker.config, connector: values).groupID
         guard group == worker.cluster?.groupID else { return }
@@ -176,7 +180,7 @@ struct ConnectorValidation {
                 ConfigProblem("topics", message), ConfigProblem("topics.regex", message),
             ]
         }
-        attempt(topics.isEmpty ? "topics.regex" : "topics") { _ in
+        recordingProblem(topics.isEmpty ? "topics.regex" : "topics") { _ in
             let isConsumed =
                 try topics.isEmpty
                 ? CapturingPattern(pattern).matches(deadLetters) : topics.contains(deadLetters)
@@ -187,7 +191,7 @@ struct ConnectorValidation {
     }
 
     private mutating func checkSource(_ config: Config) {
-        attempt("topic.creation.groups") { _ in _ = try TopicCreationRules(config) }
+        recordingProblem("topic.creation.groups") { _ in _ = try TopicCreationRules(config) }
         let reserved = [WorkerSetting.configTopic, WorkerSetting.statusTopic].map {
             worker.config.properties[$0.name]?.trimmedAsInJava
         }

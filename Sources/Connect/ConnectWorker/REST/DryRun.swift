@@ -6,13 +6,13 @@ internal import Model
 internal import Records
 internal import TextFormats
 
-/// The application of a connector's transforms to a sample record, without starting the connector.
+/// A dry run, which applies a connector's transforms to a sample record without starting the connector.
 ///
 /// A dry run has no side effects. It does not encode the result, because a converter may register a schema. It resolves
 /// config provider variables only in the settings of converters, and not in `schema.content`, because a transform or a
 /// schema's default could copy a secret into the response.
 final class DryRun {
-    /// The limit on the JSON of all records in a response.
+    /// The maximum size in bytes of the JSON of all records in a response.
     private static let responseBytesMax = 16 << 20
 
     private var responseBytes = 0
@@ -56,7 +56,7 @@ final class DryRun {
         do { record = try self.record(from: sample) } catch let failure as RecordFailure {
             return [step("input", failure.className, "failed", error: failure.error)]
         }
-        var steps = [step("input", nil, "read", record: try document(record))]
+        var steps = [step("input", nil, "read", record: try recordJSON(record))]
         for transform in pipeline.steps {
             do throws(ConnectError) {
                 let applies = try transform.applies(to: record)
@@ -68,7 +68,7 @@ final class DryRun {
                 let outcome = applies ? "applied" : "skipped"
                 steps.append(
                     step(
-                        transform.alias, transform.className, outcome, record: try document(record))
+                        transform.alias, transform.className, outcome, record: try recordJSON(record))
                 )
             } catch {
                 return steps + [step(transform.alias, transform.className, "failed", error: error)]
@@ -140,7 +140,7 @@ final class DryRun {
         }
     }
 
-    private func document(_ record: ConnectRecord) throws(ConnectError) -> JSONValue {
+    private func recordJSON(_ record: ConnectRecord) throws(ConnectError) -> JSONValue {
         func envelope(_ data: SchemaAndValue) throws(ConnectError) -> JSONValue? {
             let bytes = try json.enveloped.encode(data, topic: record.topic)
             // A header without a value also takes space in the response.

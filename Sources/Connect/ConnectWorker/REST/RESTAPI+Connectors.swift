@@ -13,7 +13,7 @@ extension RESTAPI {
     /// Creates a connector from `{name, config, initial_state}`.
     func createConnector(_ body: JSONValue) throws -> HTTPResponse {
         let name = body["name"]?.string?.trimmedAsInJava ?? ""
-        let settings = try Self.named(name, (body["config"] ?? .null).requireSettings())
+        let settings = try Self.addingName(name, (body["config"] ?? .null).requireSettings())
         let states: [String: TargetState] = [
             "RUNNING": .started, "PAUSED": .paused, "STOPPED": .stopped,
         ]
@@ -30,11 +30,11 @@ extension RESTAPI {
             let needsState = config.targetState(of: name) != state
             return (needsState ? [.targetState(name, state)] : []) + [.connector(name, settings)]
         }
-        return try stored(name, isNew: true)
+        return try responseForStoredConnector(name, isNew: true)
     }
 
     func putConfig(_ call: Call) throws -> HTTPResponse {
-        let (name, settings) = (call.name, try Self.named(call.name, call.body().requireSettings()))
+        let (name, settings) = (call.name, try Self.addingName(call.name, call.body().requireSettings()))
         let isNew = try leaderSnapshot().config.connectors[name] == nil
         try validate(settings)
         try change { config throws(RequestError) in
@@ -48,26 +48,26 @@ extension RESTAPI {
             }
             return [.connector(name, settings)]
         }
-        return try stored(name, isNew: isNew)
+        return try responseForStoredConnector(name, isNew: isNew)
     }
 
-    /// Changes some settings. A null removes a setting (KIP-477).
+    /// Changes some settings. A JSON null removes a setting (KIP-477).
     func patchConfig(_ call: Call) throws -> HTTPResponse {
         let (name, patch) = (call.name, try call.body())
         let changes = try patch.requireSettings()
         let current = try leaderSnapshot().config.existing(name)
         let kept = current.settings.filter { patch[$0.key] != .null }
         let merged = try JSONValue(settings: kept.merging(changes) { $1 }).requireSettings()
-        let settings = try Self.named(name, merged)
+        let settings = try Self.addingName(name, merged)
         try validate(settings)
         try change { config throws(RequestError) in
             guard try config.existing(name).version == current.version else {
                 throw RequestError(
-                    409, "Connector \(name) was changed by another request. Retry this one.")
+                    409, "Connector \(name) was changed by another request. Retry the request.")
             }
             return [.connector(name, settings)]
         }
-        return try stored(name, isNew: false)
+        return try responseForStoredConnector(name, isNew: false)
     }
 
     func deleteConnector(_ call: Call) throws -> HTTPResponse {
@@ -105,7 +105,7 @@ extension RESTAPI {
         return .json(try status(name, in: before, restarting: Set(restarting)), status: 202)
     }
 
-    /// Restarts a task. If another worker has it, the request is forwarded there.
+    /// Restarts a task. If another worker runs the task, the request is forwarded to that worker.
     func restartTask(_ call: Call) throws -> HTTPResponse {
         let (job, current) = try task(call)
         let owner = current.statuses.jobs[job].map { status in
@@ -118,7 +118,7 @@ extension RESTAPI {
         return HTTPResponse(status: 204)
     }
 
-    private static func named(_ name: String, _ settings: JobSettings) throws(RequestError)
+    private static func addingName(_ name: String, _ settings: JobSettings) throws(RequestError)
         -> JobSettings
     {
         guard settings["name"] ?? name == name else {
@@ -130,7 +130,7 @@ extension RESTAPI {
 
     private func validate(_ settings: JobSettings) throws {
         let problems = try ConnectorValidation(
-            settings, worker: worker, interruption: makeDeadline()
+            settings, worker: worker, interruption: makeTimeoutInterruption()
         ).problems
         guard !problems.isEmpty else { return }
         let lines = problems.map {
@@ -144,7 +144,7 @@ extension RESTAPI {
                 + "`/connector-plugins/{connectorType}/config/validate`")
     }
 
-    private func stored(_ name: String, isNew: Bool) throws -> HTTPResponse {
+    private func responseForStoredConnector(_ name: String, isNew: Bool) throws -> HTTPResponse {
         var response = HTTPResponse.json(try info(name, in: snapshot()), status: isNew ? 201 : 200)
         if isNew {
             response.headers.append(

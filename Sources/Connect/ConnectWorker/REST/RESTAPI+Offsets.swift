@@ -8,7 +8,7 @@ internal import TextFormats
 
 /// The endpoints that read, alter and reset a connector's offsets (KIP-875).
 extension RESTAPI {
-    /// An element of a request. A nil offset is a reset.
+    /// One element of the `offsets` array in a request. A nil offset resets the partition.
     private typealias Change = (partition: JSONValue, offset: JSONValue?)
 
     func listOffsets(_ call: Call) throws -> HTTPResponse {
@@ -68,10 +68,11 @@ extension RESTAPI {
 
     private func services(for connector: ClusterConfigState.Connector) throws -> PluginServices {
         let setup = try worker.setUp(connector.settings)
-        return PluginServices(Job(setup.name), setup, worker: worker, interruption: makeDeadline())
+        return PluginServices(Job(setup.name), setup, worker: worker, interruption: makeTimeoutInterruption())
     }
 
-    /// Returns a stopped connector once its tasks have made their last commits, which would overwrite a change.
+    /// Returns a stopped connector after its tasks have made their final commits, which would otherwise overwrite the
+    /// altered offsets.
     private func stoppedConnector(_ name: String) throws -> ClusterConfigState.Connector {
         var current = try leaderSnapshot()
         // A task's status is deleted when the task has ended. The status of a dead worker's task remains.
@@ -97,7 +98,7 @@ extension RESTAPI {
         guard let elements = body["offsets"]?.array, !elements.isEmpty else {
             throw RequestError(400, "The body must have a non-empty array named offsets.")
         }
-        // A missing offset is a reset, so a misspelled member must not be ignored.
+        // A missing offset resets the partition, so a misspelled member must not be ignored.
         let names = elements.flatMap { $0.members ?? [] }.map(\.name)
         if let unknown = names.first(where: { $0 != "partition" && $0 != "offset" }) {
             throw RequestError(
@@ -112,7 +113,8 @@ extension RESTAPI {
 
     // MARK: Sources
 
-    /// Returns true if the connector has checked the offsets. Nil `changes` reset all offsets.
+    /// Alters the source offsets, or resets all of them if `changes` is nil. Returns true if the connector has
+    /// validated the offsets.
     private func modifySourceOffsets(_ changes: [Change]?, _ services: PluginServices) throws
         -> Bool
     {
@@ -183,11 +185,11 @@ extension RESTAPI {
         return offsets
     }
 
-    /// Waits up to 15 seconds for a group to become empty. A task that was stopped while it joined the group cannot
-    /// leave it, so its member remains until its session expires.
+    /// Waits up to 15 seconds for a group to become empty. A task that was stopped while joining the group cannot leave
+    /// the group, so the member remains until its session expires.
     private static func waitUntilEmpty(_ group: Identifier, _ admin: Admin) async {
         for _ in 0..<60 {
-            // The request that follows reports any error, and accepts a group that does not exist.
+            // The error can be ignored, because the caller's next request reports any error other than a missing group.
             do { if try await admin.describeGroup(group).members.isEmpty { return } } catch {
                 return
             }

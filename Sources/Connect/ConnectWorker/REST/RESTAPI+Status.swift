@@ -28,7 +28,7 @@ extension RESTAPI {
         ])
     }
 
-    /// - Parameter restarting: The jobs that are shown as RESTARTING.
+    /// - Parameter restarting: The connectors and tasks that are shown as RESTARTING.
     func status(_ name: String, in current: Snapshot, restarting: Set<Job> = []) throws -> JSONValue
     {
         let connector = try current.config.existing(name)
@@ -60,7 +60,7 @@ extension RESTAPI {
                 metrics: worker.metrics.snapshot[job]))
     }
 
-    /// Returns the task that a path names.
+    /// Returns the task that the request's path identifies, and the herder's current state.
     func task(_ call: Call) throws -> (Job, Snapshot) {
         let current = try snapshot(with: call.name)
         guard let job = Int(call.parameters[1]).map({ Job(call.name, task: $0) }),
@@ -107,7 +107,8 @@ extension RESTAPI {
         of job: Job, in current: Snapshot, isRestarting: Bool, metrics: WorkerMetrics.TaskMetrics?
     ) -> JSONValue {
         let status = current.statuses.jobs[job]
-        // The activity in the status topic is a few seconds old, so the task's own worker uses the current one.
+        // The activity in the status topic is a few seconds old, so the task's own worker reports the task's current
+        // activity instead.
         var activity =
             (current.assignedJobs.contains(job) ? metrics?.activity : status?.activity)
             ?? TaskActivity()

@@ -20,7 +20,7 @@ extension RESTAPI {
             ]))
     }
 
-    /// The reason why a worker that has started cannot handle requests, or nil if it can.
+    /// The reason why a worker that has started cannot handle requests, or nil if the worker is healthy.
     private var healthProblem: String? {
         let state = herder.promise(of: (isReady: Bool, deletion: ClientError?).self) {
             $1(($0.isReady, $0.topicDeletion))
@@ -83,7 +83,7 @@ extension RESTAPI {
                 "The connector type \(className) does not match the requested type \(call.name).")
         }
         return .json(
-            try ConnectorValidation(settings, worker: worker, interruption: makeDeadline()).json)
+            try ConnectorValidation(settings, worker: worker, interruption: makeTimeoutInterruption()).json)
     }
 
     /// Applies the transforms of `config` to `record`. Kafka has no such endpoint.
@@ -113,7 +113,7 @@ extension RESTAPI {
         return .json(found)
     }
 
-    /// Changes a level on this worker, or on all workers (KIP-495, KIP-976).
+    /// Changes a log level on this worker, or on all workers (KIP-495, KIP-976).
     func setLogger(_ call: Call) throws -> HTTPResponse {
         guard let text = try call.body()["level"]?.string else {
             throw RequestError(400, "The body must have a level.")
@@ -128,10 +128,11 @@ extension RESTAPI {
         return HTTPResponse(status: 204)
     }
 
-    /// The limits on the number of loggers and on the bytes of a name, beyond which a request creates no logger.
+    /// The maximum number of loggers, and the maximum length in bytes of a logger's name. A request that exceeds either
+    /// limit creates no logger.
     private static let loggersMax = (count: 1_000, nameLength: 1_000)
 
-    /// Sets the level of all loggers whose names start with `namespace`, and returns the names of those that changed.
+    /// Sets the level of all loggers whose names start with `namespace`, and returns the names of the changed loggers.
     /// As in Kafka, the namespace itself becomes a logger, so that a client can read back the level that it has set.
     func setLevel(_ level: LogLevel, of namespace: String) -> [String] {
         let isRoot = namespace.lowercased() == Logging.root

@@ -78,7 +78,7 @@ final class RESTAPI: Sendable {
 
     let worker: Worker
     let herder: LoopBound<Herder>
-    /// The Kafka version whose REST API this is.
+    /// The version of Kafka whose REST API the worker implements.
     let version: String
     /// The ID of the Kafka cluster. It is set when the worker has started.
     let kafkaClusterID = Mutex<String?>(nil)
@@ -101,7 +101,8 @@ final class RESTAPI: Sendable {
         }.value("read its state", within: .seconds(10), nil)
     }
 
-    /// Returns a snapshot that contains a connector. The connector may just have been created through another worker.
+    /// Returns a snapshot that contains the named connector. If the connector is unknown, the method first reads the
+    /// config topic to its end, because another worker may just have created the connector.
     func snapshot(with name: String) throws -> Snapshot {
         var current = try snapshot()
         if current.config.connectors[name] == nil {
@@ -118,7 +119,7 @@ final class RESTAPI: Sendable {
         try snapshot(with: name).config.existing(name)
     }
 
-    /// Runs an operation of the herder and waits for its end.
+    /// Runs an operation of the herder and waits until the operation has completed.
     func perform(
         _ operation:
             @escaping @Sendable (Herder, @escaping @Sendable (RequestError?) -> Void) -> Void
@@ -128,21 +129,23 @@ final class RESTAPI: Sendable {
         }
     }
 
-    /// Changes the configuration. On a follower, it throws an error that has the request forwarded to the leader.
+    /// Changes the configuration. A follower throws an error that makes `RESTFrontend` forward the request to the
+    /// leader.
     func change(
         _ decide: @escaping @Sendable (ClusterConfigState) throws(RequestError) -> [ConfigRecord]
     ) throws {
         try perform { $0.changeConfig(decide, then: $1) }
     }
 
-    /// Returns the latest state if this worker is the leader, and otherwise has the request forwarded.
+    /// Returns the latest state if this worker is the leader. A follower throws an error that makes `RESTFrontend`
+    /// forward the request to the leader.
     func leaderSnapshot() throws -> Snapshot {
         try change { _ in [] }
         return try snapshot()
     }
 
     /// Returns an interruption that ends a call to a plug-in before the request times out.
-    func makeDeadline() -> Interruption {
+    func makeTimeoutInterruption() -> Interruption {
         let (interruption, loop) = (Interruption(), herder.loop)
         loop.post { loop.scheduleTimer(at: loop.now + .seconds(80)) { interruption.request() } }
         return interruption

@@ -22,7 +22,7 @@ struct RESTCredentials: Sendable {
         do { passwords = .init(try Properties(parsing: LinuxFileSystem().text(of: path))) } catch {
             throw .failed("read the credentials in \(path)", error)
         }
-        // Kafka accepts all requests in this case, which would hide a mistake.
+        // Kafka accepts all requests if the file has no users, which would hide a mistake.
         guard !passwords.isEmpty else {
             throw ConnectError(
                 .config, "The credentials file \(path) has no users.",
@@ -31,7 +31,7 @@ struct RESTCredentials: Sendable {
     }
 
     func verify(_ credentials: BasicAuthenticator.Credentials) -> BasicAuthenticator.Verdict<Void> {
-        // Swift treats other Unicode forms of a name as equal, but the throttle would count each form separately.
+        // Swift treats other Unicode forms of a name as equal, but the login throttle would count each form separately.
         guard let index = passwords.index(forKey: credentials.user.text),
             Identifier(passwords[index].key) == credentials.user,
             SharedBytes(utf8: passwords[index].value).constantTimeEquals(

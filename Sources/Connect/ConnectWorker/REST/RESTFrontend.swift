@@ -9,8 +9,8 @@ internal import Ports
 internal import Telemetry
 internal import TextFormats
 
-/// The steps that all REST requests pass through after the listener's `OriginPolicy`: authentication, routing,
-/// forwarding to other workers, the audit log and the format of errors.
+/// The handler of all REST requests that the listener's `OriginPolicy` has accepted. It is responsible for
+/// authentication, routing, forwarding to other workers, the audit log and the format of errors.
 final class RESTFrontend: Sendable {
     /// The endpoints that a listener serves.
     enum Scope {
@@ -43,7 +43,7 @@ final class RESTFrontend: Sendable {
     func handle(
         _ request: HTTPRequest, scope: Scope, _ respond: @escaping @Sendable (HTTPResponse) -> Void
     ) {
-        // Internal requests bypass the pool, whose threads may be waiting for the worker that sent them.
+        // Internal requests bypass the thread pool, whose threads may be waiting for the worker that sent them.
         if scope != .admin, Herder.isInternal(request) {
             return api.herder.post { $0.handleInternal(request, respond: respond) }
         }
@@ -77,13 +77,15 @@ final class RESTFrontend: Sendable {
             response.headers.append(HTTPHeaderField("Allow", methods.joined(separator: ",")))
             respond(response)
         case .found where request.segments == ["health"]:
-            // A probe must not wait behind slow requests. It blocks only until the herder's next loop iteration.
+            // A health probe must not wait behind slow requests. The probe blocks only until the herder's next loop
+            // iteration.
             respond(api.health())
         case .found(let endpoint, let parameters):
             let isQueued = pool.submit {
                 let call = RESTAPI.Call(request: request, parameters: parameters)
                 let response = self.run(endpoint, call)
-                // A validation and a dry run are logged too, because they can connect to other systems.
+                // A validation and a dry run are also written to the audit log, because they can connect to other
+                // systems.
                 if request.method != "GET", request.method != "HEAD" {
                     self.audit.action(request, by: user, response: response)
                 }
@@ -134,16 +136,8 @@ final class RESTFrontend: Sendable {
             body: request.body)
         forwarded.timeout = .seconds(90)
         forwarded.tls = api.worker.cluster?.tls ?? TLSSettings()
-        do {
-            let response = try http.perform(forwarded)
-            // The client's next request to this worker must see the change.
-            if response.isSuccess { try api.perform { $0.refreshConfig(then: $1) } }
-            let headers = response.headers.filter {
-                ["content-type", "location"].contains($0.name.lowercased())
-            }
-            return HTTPResponse(
-                status: response.status, headers: headers, body: .bytes(response.body))
-        } catch {
+        let response: HTTPClientResponse
+        do { response = try http.perform(forwarded) } catch {
             let message =
                 "The request could not be forwarded to \(base): \(error). If that worker has died, retry "
                 + "after session.timeout.ms. If the error persists, "
@@ -151,5 +145,11 @@ final class RESTFrontend: Sendable {
                 500, message + "check that worker's listeners and rest.advertised.host.name."
             ).response
         }
+        // The client's next request to this worker must see the change.
+        do { if response.isSuccess { try api.perform { $0.refreshConfig(then: $1) } } } catch {
+            return RequestError(500, "The worker at \(base) has performed the request. \(error)").response
+        }
+        let headers = response.headers.filter { ["content-type", "location"].contains($0.name.lowercased()) }
+        return HTTPResponse(status: response.status, headers: headers, body: .bytes(response.body))
     }
 }

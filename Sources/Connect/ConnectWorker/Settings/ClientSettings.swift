@@ -40,7 +40,7 @@ package struct ClientSettings: Sendable {
         try Self.client(properties(role, defaults: ["client.id": id]))
     }
 
-    /// Returns the producer's settings. By default it retries for as long as Kafka is unavailable.
+    /// Returns the producer's settings. By default, the producer retries for as long as Kafka is unavailable.
     func producer(transactionalID: Identifier? = nil, transactionLength: Duration = .zero)
         throws(ConnectError)
         -> ProducerConfiguration
@@ -64,7 +64,8 @@ package struct ClientSettings: Sendable {
 
     /// Returns the consumer's settings, and the maximum number of records in one call of `put`.
     func consumer() throws(ConnectError) -> (settings: ConsumerConfiguration, batchSize: Int) {
-        // The short session lets the partitions of a dead worker's task move as soon as the task does.
+        // With a short session timeout, the partitions of a dead worker's task are reassigned as soon as the task
+        // itself moves.
         let properties = properties(
             .consumer, defaults: ["auto.offset.reset": "earliest", "session.timeout.ms": "10000"])
         var (consumer, group) = (ConsumerConfiguration(), GroupConfiguration(id: groupID))

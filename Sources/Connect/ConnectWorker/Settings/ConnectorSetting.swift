@@ -44,7 +44,8 @@ package enum ConnectorSetting {
         "header.converter", "The header converter, instead of the worker's."
     )
     .optional().group("Common")
-    /// Kafka's settings for loading classes and for expiring secrets. Tools expect them in a validation result.
+    /// Kafka's settings for loading classes and for expiring secrets. These settings have no effect, but tools expect
+    /// them in a validation result.
     private static let ignored: ConfigDefinition = [
         pluginVersion("connector"), pluginVersion("key.converter"),
         pluginVersion("value.converter"),
@@ -79,7 +80,7 @@ package enum ConnectorSetting {
     ).group("Error Handling")
     static let logsMessages = ConfigKey.boolean(
         "errors.log.include.messages", default: false,
-        "Whether that log line identifies the record."
+        "Whether the log line for a failed record identifies the record."
     ).group("Error Handling")
 
     static let topics = ConfigKey.list("topics", default: [], "The topics to consume.")

@@ -6,9 +6,10 @@ package import TextFormats
 
 /// The settings of a connector or a task, with the variables of config providers replaced (KIP-297).
 struct ResolvedSettings: Sendable {
-    /// Secrets shorter than this are not masked in text, because they would match unrelated words.
+    /// The minimum length in bytes of a secret that is masked in text. A shorter secret would match unrelated words.
     private static let maskedLengthMin = 4
-    /// The characters at which parsers split lists, URLs and connection strings. An error may quote a single part.
+    /// The characters at which parsers split lists, URLs and connection strings. An error may quote a single part of a
+    /// secret.
     private static let separators = Set(",;:=/@&?\"' \t\r\n")
 
     let raw: JobSettings
@@ -22,7 +23,8 @@ struct ResolvedSettings: Sendable {
         let isProviderSetting: (String) -> Bool = { $0.hasPrefix("config.providers") }
         let variables = raw.filter { !isProviderSetting($0.key) && $0.value.contains("${") }
         var providers = worker.filter { isProviderSetting($0.key) }
-        // Generated worker files list providers that only exist in Java. Such a provider fails only when it is used.
+        // Worker properties that an operator or an image generates may list providers that only exist in Java. Such a
+        // provider fails only when it is used.
         providers["config.providers"] = providers["config.providers"]?.split(separator: ",")
             .filter { name in
                 variables.values.contains { $0.contains("${\(name.trimmedAsInJava):") }
@@ -50,8 +52,8 @@ struct ResolvedSettings: Sendable {
         }
     }
 
-    /// Returns the texts that messages must not contain, longest first. These are the secret settings, and all provided
-    /// values with their parts, also in upper and lower case.
+    /// Returns the texts that messages must not contain, longest first. The texts are the values of secret settings,
+    /// and the values from config providers together with their parts and their upper-case and lower-case forms.
     func secrets(_ definition: ConfigDefinition) -> [String] {
         let whole = values.filter { definition.isSecret($0.key) || raw[$0.key] != $0.value }.values
         let parts = provided.values.flatMap {
@@ -74,7 +76,8 @@ struct ResolvedSettings: Sendable {
         return restored
     }
 
-    /// Replaces the longest provided value in a text that a connector has composed from its settings.
+    /// Replaces the longest value from a config provider with its variable, in a text that a connector has composed
+    /// from its settings.
     private func restoringVariable(within text: String) -> String {
         let found = provided.filter {
             $0.value.utf8.count >= Self.maskedLengthMin && text.contains($0.value)

@@ -89,13 +89,13 @@ package enum WorkerSetting {
     ).map(RESTListener.parse).optional()
     static let advertisedHost = ConfigKey.string(
         "rest.advertised.host.name", default: "",
-        "The host name at which other workers reach this one.")
+        "The host name at which other workers reach this worker.")
     static let advertisedPort = ConfigKey.int(
-        "rest.advertised.port", in: 1...65_535, "The port at which other workers reach this one."
+        "rest.advertised.port", in: 1...65_535, "The port at which other workers reach this worker."
     ).optional()
     static let advertisedScheme = ConfigKey.string(
         "rest.advertised.listener",
-        "The protocol with which other workers reach this one: http or https."
+        "The protocol with which other workers reach this worker: http or https."
     ).optional()
     static let extensions = ConfigKey.list(
         "rest.extension.classes", default: [],
@@ -105,7 +105,7 @@ package enum WorkerSetting {
     }
     static let credentialsFile = ConfigKey.string(
         "rest.basic.auth.file",
-        "A file of user=password lines. If it is set, the REST API requires one of them."
+        "A file of user=password lines. If it is set, the REST API requires the credentials of a listed user."
     ).optional()
     static let allowedHosts = ConfigKey.list(
         "rest.allowed.hosts", default: [],
@@ -126,7 +126,7 @@ package enum WorkerSetting {
     ).nonEmpty()
 
     static let groupID = ConfigKey.string("group.id", "The name of the Connect cluster.").nonEmpty()
-        .require("The value is too long.") { $0.utf8.count <= 1_000 }
+        .require("The value must have at most 1000 bytes.") { $0.utf8.count <= 1_000 }
     static let configTopic = ConfigKey.string(
         "config.storage.topic", "The topic for configurations."
     ).nonEmpty()
@@ -136,15 +136,15 @@ package enum WorkerSetting {
     static let statusTopic = ConfigKey.string("status.storage.topic", "The topic for statuses.")
         .nonEmpty()
     static let offsetPartitions = countOrBrokerDefault(
-        "offset.storage.partitions", 25, "The offsets topic's partitions.")
+        "offset.storage.partitions", 25, "The number of partitions of the offsets topic.")
     static let statusPartitions = countOrBrokerDefault(
-        "status.storage.partitions", 5, "The status topic's partitions.")
+        "status.storage.partitions", 5, "The number of partitions of the status topic.")
     static let configReplicas = countOrBrokerDefault(
-        "config.storage.replication.factor", 3, "The config topic's replicas.")
+        "config.storage.replication.factor", 3, "The replication factor of the config topic.")
     static let offsetReplicas = countOrBrokerDefault(
-        "offset.storage.replication.factor", 3, "The offsets topic's replicas.")
+        "offset.storage.replication.factor", 3, "The replication factor of the offsets topic.")
     static let statusReplicas = countOrBrokerDefault(
-        "status.storage.replication.factor", 3, "The status topic's replicas.")
+        "status.storage.replication.factor", 3, "The replication factor of the status topic.")
     static let createsInternalTopics = ConfigKey.boolean(
         "internal.topics.automatic.creation.enable", default: true,
         "Whether the worker creates missing internal topics.")

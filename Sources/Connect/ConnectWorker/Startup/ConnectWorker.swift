@@ -9,7 +9,7 @@ package import TextFormats
 
 /// The entry point of a Connect worker process.
 public enum ConnectWorker {
-    /// Where a worker keeps its state.
+    /// The mode of a worker, which determines where the worker keeps its state.
     public enum Mode: String, Sendable {
         /// One process runs all connectors. Configurations are kept in memory, and source offsets in a file.
         case standalone
@@ -20,8 +20,8 @@ public enum ConnectWorker {
     /// The version of Kafka Connect whose REST API and formats the worker implements.
     static let kafkaVersion = "4.3.1"
 
-    /// Runs a worker on the calling thread until the process receives SIGTERM or SIGINT. It logs to standard error.
-    /// Call it at most once in a process, because it installs signal handlers.
+    /// Runs a worker on the calling thread until the process receives SIGTERM or SIGINT. The worker logs to standard
+    /// error. Call this method at most once in a process, because it installs signal handlers.
     ///
     /// - Parameters:
     ///   - arguments: The path of the worker's properties file. In standalone mode, the paths of connector files in
@@ -59,7 +59,7 @@ public enum ConnectWorker {
     ) throws {
         let (writer, shutdown) = try prepareProcess()
         let logging = Logging(clock: { SystemClock.wall() }, sink: { writer.write($0) })
-        // A level can be set only for the loggers that exist.
+        // The loggers of connectors are created now, because the REST API can set the level only of existing loggers.
         for plugin in plugins.plugins where plugin.connectorType != nil {
             _ = logging.log(plugin.descriptor.className)
         }
@@ -111,7 +111,7 @@ public enum ConnectWorker {
         }
     }
 
-    /// Reads a connector file, which has properties, a JSON object of settings, or a creation request (KIP-980).
+    /// Reads a connector file, which contains properties, a JSON object of settings, or a creation request (KIP-980).
     package static func creationRequest(inFile path: String) throws -> JSONValue {
         let text: String
         do { text = try LinuxFileSystem().text(of: path) } catch {
@@ -123,7 +123,7 @@ public enum ConnectWorker {
                 throw ConnectError(.config, "\(path) is \(error).")
             }
         } else {
-            body = JSONValue(settings: JobSettings(try Properties(parsing: text)))
+            body = JSONValue(settings: try settings(inFile: path))
         }
         if body["config"]?.members == nil {
             body = JSONValue(["name": body["name"], "config": body])

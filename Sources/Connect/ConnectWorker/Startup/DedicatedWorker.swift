@@ -10,8 +10,8 @@ internal import Ports
 private import Synchronization
 internal import Telemetry
 
-/// A distributed worker whose connectors come from a file instead of the REST API. A dedicated MirrorMaker runs one for
-/// each replication flow. It corresponds to Kafka's `MirrorHerder`.
+/// A distributed worker whose connectors come from a file instead of the REST API. A dedicated MirrorMaker runs one
+/// such worker for each replication flow. It corresponds to Kafka's `MirrorHerder`.
 ///
 /// Each worker starts on its own thread, so a cluster that is unavailable delays only the flows that write to it.
 package final class DedicatedWorker: Sendable {
@@ -39,7 +39,7 @@ package final class DedicatedWorker: Sendable {
     private let frontend: RESTFrontend
     private var api: RESTAPI { running.api }
 
-    /// Runs the workers until the process receives SIGTERM or SIGINT, or until one of them fails to start.
+    /// Runs the workers until the process receives SIGTERM or SIGINT, or until a worker fails to start.
     ///
     /// - Parameter servesREST: Whether the process listens on the `listeners` of the first worker.
     package static func run(
@@ -140,7 +140,8 @@ package final class DedicatedWorker: Sendable {
         var isConfigured = false
         while !shutdown.isRequested {
             do {
-                // Only a new leader writes, so nodes with different files do not keep overwriting each other.
+                // A worker writes the connectors only when it becomes the leader, so that nodes with different files do
+                // not keep overwriting each other's settings.
                 let membership = try api.snapshot().membership
                 if membership?.isStable == true {
                     let isLeader = membership?.isLeader == true
@@ -156,7 +157,8 @@ package final class DedicatedWorker: Sendable {
         }
     }
 
-    /// Waits until the worker's cluster responds. Throws other errors, such as wrong credentials.
+    /// Waits until the worker's cluster responds. Throws an error that retries cannot resolve, such as wrong
+    /// credentials.
     private func waitForCluster(_ shutdown: Interruption) throws(ConnectError) {
         while true {
             let outage: ClientError? = try running.admin(shutdown).perform("connect to Kafka") {
@@ -174,7 +176,7 @@ package final class DedicatedWorker: Sendable {
         }
     }
 
-    /// Writes the settings of the connectors that differ from those in the config topic.
+    /// Writes the settings of each connector whose settings in the config topic are missing or different.
     private func writeConnectors(_ shutdown: Interruption) throws(ConnectError) {
         let connectors = specification.connectors.map { (name: $0["name"] ?? "", settings: $0) }
         try api.herder.promise(of: RequestError?.self) { herder, done in

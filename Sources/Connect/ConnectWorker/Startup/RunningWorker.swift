@@ -13,7 +13,7 @@ internal import Telemetry
 
 /// A worker with its threads, its REST listeners and its herder.
 final class RunningWorker: Sendable {
-    /// The timeout of each step of the startup. The worker logs why it waits.
+    /// The timeout of each step of the startup. While a step is retried, the worker logs the cause.
     private static let startTimeout = Duration.minutes(5)
     private static let clientThreadsMax = 8
     private static let loggerName = "org.apache.kafka.connect.runtime.Herder"
@@ -95,7 +95,8 @@ final class RunningWorker: Sendable {
         }
     }
 
-    /// Starts a server for each listener. Returns them, and the regular listeners with their actual ports.
+    /// Starts a server for each listener. Returns the servers, and the entries of `listeners` with the ports that were
+    /// bound.
     static func listen(
         _ properties: WorkerProperties, log: Log,
         handle:

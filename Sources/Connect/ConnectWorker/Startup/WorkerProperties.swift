@@ -62,7 +62,8 @@ struct WorkerProperties {
         }
     }
 
-    /// Returns warnings about settings that work in Kafka, and that would cause a failure only after the start.
+    /// Returns warnings about settings that work in Kafka, but that would make this worker fail some time after it has
+    /// started.
     private static func deploymentWarnings(_ config: Config) -> [String] {
         var warnings: [String] = []
         let host = config[WorkerSetting.advertisedHost]
@@ -78,8 +79,8 @@ struct WorkerProperties {
         return warnings
     }
 
-    /// Returns the TLS settings of the REST API. As in Kafka, settings with the first of `prefixes` that is in use
-    /// replace all plain `ssl.` settings.
+    /// Returns the TLS settings of the REST API. As in Kafka, if any setting has one of `prefixes`, the settings with
+    /// the first such prefix replace all unprefixed `ssl.` settings.
     func restTLS(prefixes: [String] = ["listeners.https."]) throws(ConnectError) -> TLSSettings {
         let settings =
             prefixes.map { config.properties.withPrefix($0) }.first { !$0.isEmpty }
@@ -103,7 +104,7 @@ struct WorkerProperties {
                 methods: config[WorkerSetting.allowedMethods]))
     }
 
-    /// Returns the address at which other workers reach this one. `listeners` has the ports that were bound.
+    /// Returns the address at which other workers reach this worker. `listeners` contains the ports that were bound.
     func advertisedListener(among listeners: [RESTListener]) throws(ConnectError) -> RESTListener {
         let hasHTTP = listeners.contains { $0.scheme == "http" }
         let scheme =

@@ -3,10 +3,11 @@ internal import ConnectCore
 internal import Model
 internal import Ports
 
-/// One run of a connector, which generates the settings of its tasks. It corresponds to Kafka's `WorkerConnector`.
+/// The thread body of a connector, which generates the settings of its tasks. It corresponds to Kafka's
+/// `WorkerConnector`.
 struct ConnectorRun {
-    /// The limits on the settings of one task and of all tasks, in bytes. The leader writes all tasks at once, each as
-    /// one record of the config topic.
+    /// The limits on the settings of one task and of all tasks, in bytes. The leader writes the configurations of all
+    /// tasks at once, each as one record of the config topic.
     private static let sizeMax = (task: 1_040_000, total: 30 << 20)
 
     private let control: RunControl

@@ -2,14 +2,14 @@ internal import Model
 internal import Platform
 private import Synchronization
 
-/// The end of the worker's group session, which the threads of tasks compare with the clock.
+/// The expiry time of the worker's group session, which task threads check before they write records or offsets.
 ///
-/// The herder stops all jobs when the session ends. After the process was suspended, however, a task can run before the
-/// herder does, although another worker has taken the task over.
+/// The herder stops all tasks when the session ends. After the process was suspended, however, a task can run before
+/// the herder does, although another worker has taken the task over.
 final class GroupSession: Sendable {
     /// The time after the end of the session in which a stopping task may still commit its offsets.
     private let shutdownTimeout: Duration
-    /// Nil for a standalone worker.
+    /// The time at which the session expires, or nil for a standalone worker, which has no session.
     private let end = Mutex<Instant?>(nil)
 
     init(shutdownTimeout: Duration) { self.shutdownTimeout = shutdownTimeout }
@@ -19,7 +19,8 @@ final class GroupSession: Sendable {
     /// True if tasks must process no more records.
     var hasEnded: Bool { hasEnded(atLeast: .zero) }
 
-    /// True if tasks must commit no more offsets, because they could overwrite those of their successors.
+    /// True if tasks must commit no more offsets, because they could overwrite the offsets of the tasks that replaced
+    /// them.
     var isPastShutdownTimeout: Bool { hasEnded(atLeast: shutdownTimeout) }
 
     private func hasEnded(atLeast delay: Duration) -> Bool {

@@ -8,7 +8,7 @@ internal import Patterns
 /// The task's thread evaluates the pattern, in Java's syntax and with a limit on backtracking. The consumer would
 /// evaluate it without a limit, on an event loop that the clients of other connectors share.
 struct PatternSubscription {
-    /// The timeout of a search, and the longest wait for the next one while the task has no topic.
+    /// The timeout for listing the topics. It also limits the interval between listings while no topic matches.
     private static let retryInterval = Duration.seconds(10)
 
     private let pattern: CapturingPattern
@@ -29,7 +29,8 @@ struct PatternSubscription {
             timeout: Self.retryInterval)
     }
 
-    /// Lists the topics every `metadata.max.age.ms`. Returns the matching ones if they have changed.
+    /// Lists the topics every `metadata.max.age.ms`. Returns the matching topics if they have changed, and nil
+    /// otherwise.
     mutating func changedTopics(_ services: PluginServices) throws(ConnectError) -> [Identifier]? {
         guard services.uptime >= nextSearch else { return nil }
         let all: [TopicDescription]

@@ -92,13 +92,13 @@ final class PluginServices: ConnectorContext {
 
     func set(_ gauge: TaskGauge, to value: Int) { worker.metrics.set(gauge, to: value, of: job) }
 
-    /// Shows a retriable error in the task's status. Nil removes it.
+    /// Shows a retriable error in the task's status. Passing nil removes the error from the status.
     func showRetry(_ error: ConnectError?) {
         let cause = error?.description.masking(secrets).prefix(Self.retryCauseLengthMax)
         worker.metrics.setRetryCause(cause.map(String.init), of: job)
     }
 
-    /// Logs a problem that can repeat often, at most once per interval.
+    /// Logs a rate-limited warning, for a problem that can repeat often.
     func warn(_ event: String, _ cause: any Error) {
         worker.log.write(
             .warn, event, peer: job.description, ["cause": "\(cause)".masking(secrets)])
@@ -111,7 +111,7 @@ extension Job {
     }
 }
 
-/// A task's context, whose general services come from `PluginServices`.
+/// A task context that delegates the methods common to sources and sinks to `PluginServices`.
 protocol ServicedTaskContext: TaskContext {
     var services: PluginServices { get }
 }

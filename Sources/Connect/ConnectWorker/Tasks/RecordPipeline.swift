@@ -7,7 +7,7 @@ internal import Records
 
 /// The failure of one record, and the step of the pipeline at which it occurred.
 struct RecordFailure: Error {
-    /// A step. The raw value is Kafka's name, which dead-letter records carry.
+    /// A stage of the pipeline. The raw value is Kafka's name, which dead-letter records carry.
     enum Stage: String {
         case keyConverter = "KEY_CONVERTER"
         case valueConverter = "VALUE_CONVERTER"
@@ -38,7 +38,7 @@ final class RecordPipeline {
             try predicate?.test(record) != isNegated
         }
 
-        /// Applies the transform, whatever the predicate returns.
+        /// Applies the transform without evaluating the predicate.
         func apply(to record: ConnectRecord) throws(ConnectError) -> ConnectRecord? {
             guard let next = try transformation.apply(record) else { return nil }
             guard next.topic.utf8.count <= RecordPipeline.topicLengthMax else {
@@ -48,7 +48,8 @@ final class RecordPipeline {
         }
     }
 
-    /// The limit on a topic name between transforms, each of which could otherwise multiply its length.
+    /// The maximum length in bytes of a topic name after each transform. Without this limit, every transform of a chain
+    /// could multiply the length.
     private static let topicLengthMax = 1_000
     /// The limit on the encoded header values of a record. A transform can copy one large field into many headers.
     private static let headerBytesMax = 128 << 20
@@ -58,7 +59,8 @@ final class RecordPipeline {
     private let header: (name: String, converter: any HeaderConverter)
     private(set) var steps: [Step] = []
 
-    /// Returns the class name and the settings of a converter: the connector's if it names one, else the worker's.
+    /// Returns the class name and the settings of a converter. A converter in the connector's settings takes precedence
+    /// over the worker's converter.
     static func converter(_ key: ConfigKey<String>, _ settings: JobSettings, worker: Config) -> (
         String, JobSettings
     ) {
@@ -93,7 +95,7 @@ final class RecordPipeline {
         }
     }
 
-    /// Applies the transforms. Returns nil if one of them drops the record.
+    /// Applies the transforms. Returns nil if a transform drops the record.
     func transform(_ record: consuming ConnectRecord) throws(RecordFailure) -> ConnectRecord? {
         var record = consume record
         for step in steps {

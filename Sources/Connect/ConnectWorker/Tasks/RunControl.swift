@@ -4,11 +4,11 @@ internal import Model
 internal import Platform
 internal import Ports
 
-/// The thread-safe link between the herder and the thread of one run.
+/// The thread-safe link between the herder and the thread of one connector or task.
 final class RunControl: Sendable {
     private struct State {
         var isPaused: Bool
-        /// The pause state that the herder was last informed of.
+        /// The pause state that was last reported to the herder.
         var reportedPause: Bool?
         var isStopping = false
         var isAbandoned = false
@@ -40,10 +40,11 @@ final class RunControl: Sendable {
         state.changeAndWakeAll { $0.isStopping = true }
     }
 
-    /// True if the run has confirmed a state.
+    /// True if the connector or task has reported that it is running or paused.
     var hasStarted: Bool { state.withLock { $0.reportedPause != nil } }
 
-    /// Marks a run that did not stop in time. Another run may replace it, so it must not commit offsets any more.
+    /// Marks a task that did not stop in time. Another task may replace the abandoned task, which therefore must not
+    /// commit offsets any more.
     func abandon() { state.withLock { $0.isAbandoned = true } }
 
     // MARK: The run's side
@@ -58,7 +59,8 @@ final class RunControl: Sendable {
         }
     }
 
-    /// Returns whether the run must pause, and confirms any change to the herder. Call it between batches.
+    /// Returns whether the run must pause, and confirms any change to the herder. Call this method only between
+    /// batches.
     func confirmPauseState() -> Bool {
         let (isPaused, previous) = state.withLock {
             ($0.isPaused, exchange(&$0.reportedPause, with: $0.isPaused))

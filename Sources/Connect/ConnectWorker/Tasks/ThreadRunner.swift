@@ -24,7 +24,7 @@ final class ThreadRunner: JobRunner {
     }
 
     func pluginVersion(_ settings: JobSettings) -> String? {
-        // The connector's run reports an unknown class.
+        // If the class is unknown, the connector fails when it starts, and its status then shows this error.
         do { return try worker.plugin(for: settings).descriptor.version ?? workerVersion } catch {
             return nil
         }
@@ -67,7 +67,7 @@ final class ThreadRunner: JobRunner {
         }
     }
 
-    /// Passes the activity of all tasks to the herder at intervals, for as long as there are runs.
+    /// Passes the activity of all tasks to the herder at intervals, for as long as any connector or task is running.
     private func scheduleActivityReport() {
         guard !runs.isEmpty, !exchange(&isActivityReportDue, with: true) else { return }
         loop.scheduleTimer(at: loop.now + Self.activityInterval) { [self] in
@@ -100,7 +100,7 @@ final class ThreadRunner: JobRunner {
     /// The maximum length of a trace in characters, which keeps a status record small.
     private static let traceLengthMax = 16_000
 
-    /// Runs a job on the calling thread until it is stopped or fails.
+    /// Runs a connector or task on the calling thread until it is stopped or fails.
     private static func execute(_ control: RunControl, _ worker: Worker) -> JobFailure? {
         var secrets: [String] = []
         do throws(ConnectError) {

@@ -19,7 +19,8 @@ final class Worker: Sendable {
     let session: GroupSession
     let metrics = WorkerMetrics()
     let pluginMetrics = PluginMetrics()
-    /// The event loops of the tasks' clients. The herder has another one, so that busy tasks cannot delay heartbeats.
+    /// The event loops of the tasks' clients. The herder has a separate event loop, so that busy tasks cannot delay
+    /// heartbeats.
     private let clientThreads: [ClientThread]
     private let clientCount = Atomic(0)
 
@@ -101,7 +102,7 @@ final class Worker: Sendable {
 struct ConnectorSetup: Sendable {
     let plugin: Plugin
     let settings: ResolvedSettings
-    /// The settings of `ConnectorSetting`.
+    /// The values of the settings that the worker interprets, which `ConnectorSetting` lists.
     let config: Config
     let clients: ClientSettings
 

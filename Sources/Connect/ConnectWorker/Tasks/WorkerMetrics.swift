@@ -41,7 +41,7 @@ enum TaskCounter: String, CaseIterable {
     }
 }
 
-/// The values of a task whose recent average and maximum are exported.
+/// The measurements of a task whose recent average and maximum are exported.
 enum TaskStatistic: CaseIterable {
     case batchSize, commitTime, pollTime, putTime, transactionSize
 
@@ -67,7 +67,7 @@ enum TaskStatistic: CaseIterable {
     }
 }
 
-/// The current values of a task. The raw value is formed like that of `TaskCounter`.
+/// The gauges of a task. The raw value is the Prometheus form of Kafka's JMX name, after `kafka_connect_`.
 enum TaskGauge: String, CaseIterable {
     case unacknowledged = "source_task_metrics_source_record_active_count"
     case uncommitted = "sink_task_metrics_sink_record_active_count"
@@ -84,7 +84,8 @@ enum TaskGauge: String, CaseIterable {
     }
 }
 
-/// The metrics and the activity of a worker's tasks. They survive restarts of a task. Tasks update them once per batch.
+/// The metrics and the activity of a worker's tasks. The metrics survive restarts of a task, and each task updates its
+/// metrics once per batch.
 final class WorkerMetrics: Sendable {
     struct TaskMetrics {
         var counters: [TaskCounter: (total: Int, recent: SampleWindow)] = [:]
@@ -157,7 +158,7 @@ final class WorkerMetrics: Sendable {
         startups.withLock { $0[Startup(isTask: job.isTask, succeeded: succeeded), default: 0] += 1 }
     }
 
-    /// Clears the values that describe only the run that has ended.
+    /// Clears the activity and the gauges of a task that has ended. Its counters remain.
     func runEnded(of job: Job) {
         update(job) { task in
             task.enter(.unassigned, now: SystemClock.monotonic())
@@ -166,7 +167,7 @@ final class WorkerMetrics: Sendable {
         }
     }
 
-    /// Discards the metrics of tasks that the worker no longer has.
+    /// Discards the metrics of tasks that are no longer assigned to this worker.
     func retain(_ jobs: Set<Job>) { tasks.withLock { $0 = $0.filter { jobs.contains($0.key) } } }
 
     var snapshot: [Job: TaskMetrics] { tasks.withLock { $0 } }

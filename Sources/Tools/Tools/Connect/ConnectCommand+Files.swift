@@ -83,7 +83,8 @@ extension ConnectCommand {
         return DryRunReport(validation: validation, of: file.settings)
     }
 
-    /// Validates a connector, and shows a sample record after each of its transforms. It changes nothing.
+    /// Validates a connector, and shows a sample record after each of its transforms. A dry run changes nothing in the
+    /// cluster.
     func dryRun(file path: String) async throws(ToolFailure) -> Int32 {
         try arguments.checkMutuallyExclusive("record", "topic")
         let file = try ConnectorFile(path)
@@ -110,7 +111,7 @@ extension ConnectCommand {
         return report.succeeded ? ExitCode.success : ExitCode.failure
     }
 
-    /// The number of offsets at the end of each partition in which a sample is searched.
+    /// The number of offsets at the end of each partition that the tool searches for a sample record.
     private static let sampleOffsets: Int64 = 100
 
     /// Returns the newest record of a topic that is not a tombstone, in the format of `POST /dry-run`.

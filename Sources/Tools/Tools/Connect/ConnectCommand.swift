@@ -28,7 +28,7 @@ package struct ConnectCommand: Tool {
             "A file with ssl.* settings and basic.auth.user.info for the REST API."),
         Flag.json(with: "list", "status", "apply", "dry-run", "offsets", "plugins", "replay"),
         Flag("task", .value("id"), "With restart: restart only this task."),
-        Flag("only-failed", "With restart: restart only what has failed."),
+        Flag("only-failed", "With restart: restart only the failed connector and tasks."),
         Flag(
             "record", .value("file"),
             "With dry-run: a sample record in JSON, with at least a value."),
@@ -42,7 +42,7 @@ package struct ConnectCommand: Tool {
         Flag.bootstrapServer, Flag.commandConfig, Flag.timeout,
     ]
 
-    /// The subcommands that accept each flag that does not apply to all of them.
+    /// The flags that only some subcommands accept, each with the names of those subcommands.
     private static let subcommandsOfFlags = [
         ("task", ["restart"]), ("only-failed", ["restart"]), ("record", ["dry-run"]),
         ("topic", ["dry-run", "replay"]), ("to", ["replay"]),

@@ -15,7 +15,7 @@ struct ConnectRESTClient {
     static let urlVariable = "MARTLET_CONNECT_URL"
     static let userVariable = "MARTLET_CONNECT_USER"
     static let defaultURL = "http://127.0.0.1:8083"
-    /// The number of attempts of a request while the worker is starting or rebalancing.
+    /// The maximum number of attempts to send a request while the worker is starting or rebalancing.
     private static let attemptsMax = 6
 
     private let http = CurlHTTPClient(concurrencyMax: 1)
@@ -33,7 +33,8 @@ struct ConnectRESTClient {
         url =
             (given.contains("://") ? "" : "http://")
             + (given.hasSuffix("/") ? String(given.dropLast()) : given)
-        // A worker gives up on a request after 90 seconds, and its error is more useful than a timeout.
+        // A worker gives up on a request after 90 seconds. The client waits longer, because the worker's error is more
+        // useful than a timeout.
         timeout = .milliseconds(
             try arguments.number("timeout-ms", in: 1...Int64(Int32.max)) ?? 100_000)
         let properties = try Self.properties(inFile: arguments.value("rest-config"), on: host)
@@ -94,7 +95,8 @@ struct ConnectRESTClient {
                     : "Check --url, and that the worker is running."
                 throw .failed("The request to the worker at \(url) failed: \(error). \(remedy)")
             case .success(let response):
-                // For a new connector, 409 means that the name is in use. Otherwise it means a rebalance.
+                // For a new connector, 409 means that the name is in use. For other requests, 409 means that a
+                // rebalance is in progress.
                 let isTransient =
                     response.status == 503 || (response.status == 409 && path != ["connectors"])
                 guard isTransient, attempt < Self.attemptsMax else { return response }

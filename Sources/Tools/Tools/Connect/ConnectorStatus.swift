@@ -13,7 +13,7 @@ struct ConnectorStatus {
     private var connector: JSONValue { response["connector"] ?? .null }
     private var tasks: [JSONValue] { response["tasks"]?.array ?? [] }
 
-    /// The document of `--json`.
+    /// The JSON document that the tool prints with `--json`.
     var json: JSONValue {
         func member(_ job: JSONValue, _ name: String) -> JSONValue { job[name] ?? .null }
         let tasks = tasks.map { task in

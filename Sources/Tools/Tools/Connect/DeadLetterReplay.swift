@@ -6,12 +6,12 @@ internal import Records
 internal import TextFormats
 internal import ToolKit
 
-/// Writes the records of a connector's dead-letter topic back to the topics that they came from.
+/// A replay, which writes the records of a connector's dead-letter topic back to their original topics.
 ///
-/// Each transaction has a batch of records and the position after them, which is the committed offset of the group
-/// `martlet-replay-CONNECTOR`. A replay therefore continues where an interrupted one ended. The transactional ID has
-/// the same name, so that a new replay fences one that is still running. A replay ends at the offsets that the topic
-/// had at its start, so a record that fails again is not replayed in a loop.
+/// Each transaction contains a batch of records and the offsets after that batch, which are committed for the group
+/// `martlet-replay-CONNECTOR`. A new replay therefore continues where an interrupted replay ended. The transactional ID
+/// has the same name as the group, so a new replay fences any replay that is still running. A replay stops at the end
+/// offsets that the topic had when the replay started, so a record that fails again is not replayed in a loop.
 struct DeadLetterReplay {
     struct Totals {
         var replayed = 0
@@ -109,7 +109,8 @@ struct DeadLetterReplay {
             timestamp: letter.timestamp.rawValue < 0 ? nil : letter.timestamp)
     }
 
-    /// Returns a context header. A record that has failed in several sinks has several, of which the last one applies.
+    /// Returns the value of an error context header. A record that has failed in several sinks has one header from each
+    /// sink, and the last header applies.
     private static func header(_ name: String, of letter: ConsumerRecord) -> String? {
         let key = SharedBytes(utf8: headerPrefix + name)
         return letter.headers.last { $0.key == key }?.value?.utf8

@@ -16,7 +16,8 @@ struct DryRunReport {
         errors = values.flatMap { value in
             (value["errors"]?.array ?? []).map { (value["name"]?.string ?? "", $0.string ?? "") }
         }
-        // Plug-ins also read settings that they do not list, so only a name that resembles an unset one is reported.
+        // Plug-ins also read settings that they do not list, so only a name that resembles the name of an unset setting
+        // is reported.
         let known = values.compactMap { $0["name"]?.string }
         let unset = known.filter { settings[$0] == nil }
         warnings = Set(settings.keys).subtracting(known).sorted().compactMap { name in
@@ -37,7 +38,7 @@ struct DryRunReport {
         ])
     }
 
-    /// The validation result, and for each step the parts of the record that it changed.
+    /// The text output: the validation result, followed by the parts of the record that each transform changed.
     var lines: [String] {
         var lines =
             errors.isEmpty

@@ -9,7 +9,8 @@ internal import TextFormats
 /// The leader requires a signature with every group protocol, because these requests bypass authentication. Kafka's
 /// workers also sign with every protocol once the config topic has a key.
 extension Herder {
-    /// Returns true if `handleInternal` serves the request. Its signature replaces other authentication.
+    /// Returns true if `handleInternal` serves the request. The signature of such a request replaces all other
+    /// authentication.
     public static func isInternal(_ request: HTTPRequest) -> Bool {
         guard request.segments.count == 3, request.segments[0] == "connectors" else { return false }
         return ["POST tasks", "PUT fence"].contains("\(request.method) \(request.segments[2])")
@@ -47,12 +48,13 @@ extension Herder {
             ? nil : RequestError(403, "The signature of the internal request is invalid.")
     }
 
-    /// Has the leader write a connector's tasks, and reads them back.
+    /// Asks the leader to write a connector's task configurations, and then reads the config topic to its end.
     func publishTasks(_ tasks: [JobSettings], of name: String, then: @escaping Completion) {
         writeTasks(tasks, of: name) { [self] error in
             guard let url = error?.forwardURL else { return then(error) }
-            // No request can reach this leader. A direct write is safe unless writes need the leader's transactions,
-            // because the connector's current worker rewrites any stale tasks that it reads.
+            // The leader has no REST listener, so this worker writes the task configurations itself. That is safe
+            // without a transactional leader, because the worker that runs the connector rewrites any stale
+            // configurations.
             if url == HerderConfiguration.Cluster.noURL,
                 configuration.cluster?.hasTransactionalLeader == false
             {
@@ -78,7 +80,7 @@ extension Herder {
                 "The leader has no listener. Set dedicated.mode.enable.internal.rest=true on all nodes."
             return then(RequestError(500, message))
         }
-        // With the older protocols, a leader of Kafka's writes no key and requires no signature.
+        // With the `eager` and `compatible` protocols, a Java leader writes no session key and requires no signature.
         let signature = config.sessionKey?.signature(of: body)
         guard signature != nil || membership?.groupProtocol != .sessioned,
             let cluster = configuration.cluster

@@ -4,7 +4,7 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// The operations that wait for this worker to act as the leader.
+/// The queue of config changes, which this worker performs if it is the leader and rejects otherwise.
 struct LeaderState {
     struct Operation {
         let deadline: Instant
@@ -24,11 +24,11 @@ struct LeaderState {
 }
 
 extension Herder {
-    /// A function from the current configuration to the records that change it.
+    /// A function that receives the current configuration and returns the records to append to the config topic.
     public typealias Decision = (ClusterConfigState) throws(RequestError) -> [ConfigRecord]
 
-    /// Changes the configuration. Operations run one at a time: each reads the config topic to its end, calls `decide`,
-    /// writes the records and reads them back. On a follower, the error has the leader's URL.
+    /// Changes the configuration. Changes run one at a time: each change reads the config topic to its end, calls
+    /// `decide`, writes the records and reads them back. A follower fails with an error that contains the leader's URL.
     public func changeConfig(_ decide: @escaping Decision, then: @escaping Completion) {
         guard leader.operations.count < LeaderState.operationsMax else {
             return then(RequestError(503, "The worker has too many pending requests. Retry later."))
@@ -67,7 +67,8 @@ extension Herder {
         }
     }
 
-    /// With a transactional leader, the write fails if another worker has claimed access since the read.
+    /// Performs one config change. If the leader uses transactions, the write fails when another worker has claimed
+    /// write access since this worker read the config topic.
     private func perform(_ decide: @escaping Decision, then: @escaping Completion) {
         configLog.claimWriteAccess { [self] error in
             if let error { return then(.failed("fence earlier leaders", error)) }
@@ -107,7 +108,7 @@ extension Herder {
         }
     }
 
-    /// Writes a connector's tasks, on the leader.
+    /// Writes a connector's task configurations to the config topic. Only the leader can do this.
     func writeTasks(_ tasks: [JobSettings], of name: String, then: @escaping Completion) {
         let decide: Decision = { config throws(RequestError) in
             guard let connector = config.connectors[name] else { throw .unknownConnector(name) }
@@ -124,8 +125,8 @@ extension Herder {
 
     // MARK: Fencing
 
-    /// Fences the producers of a connector's earlier tasks and records that, on the leader (KIP-618). Concurrent calls
-    /// share one round, because a second round would fence the new tasks.
+    /// Fences the producers of a connector's earlier tasks, and writes a fencing record (KIP-618). Only the leader can
+    /// do this. Concurrent calls share one round of fencing, because a second round would fence the new tasks.
     public func fenceEarlierTasks(of name: String, then: @escaping Completion) {
         leader.fencings[name, default: []].append(then)
         guard leader.fencings[name]?.count == 1 else { return }
@@ -175,8 +176,8 @@ extension Herder {
         }
     }
 
-    /// Fails if a task has been replaced. A task calls it again after it has initialized its producer, because a
-    /// fencing round before that moment did not affect the producer.
+    /// Fails if the task has a newer configuration. A task repeats this check after it has initialized its producer,
+    /// because an earlier round of fencing would not have fenced that producer.
     public func checkTaskIsCurrent(_ spec: JobSpec, then: @escaping Completion) {
         refreshConfig { [self] error in
             let connector = config.connectors[spec.job.connector]

@@ -4,10 +4,11 @@ public import Ports
 public import Telemetry
 
 /// The driver of a worker's state machines. It replays the config and status topics, takes part in the worker group,
-/// and has a `JobRunner` start and stop jobs. It corresponds to Kafka's `DistributedHerder` and `StandaloneHerder`.
+/// and starts and stops connectors and tasks through a `JobRunner`. It corresponds to Kafka's `DistributedHerder` and
+/// `StandaloneHerder`.
 ///
-/// A standalone worker is a cluster of one: it is always the leader, has all jobs, and keeps its logs in memory. The
-/// herder is confined to the event loop of its `ClientRuntime`.
+/// A standalone worker acts as a cluster with a single member: it is always the leader, runs all connectors and tasks,
+/// and keeps its logs in memory. The herder is confined to the event loop of its `ClientRuntime`.
 public final class Herder {
     public typealias Completion = (RequestError?) -> Void
 
@@ -15,7 +16,7 @@ public final class Herder {
     private enum Phase {
         case starting
         case running
-        /// The herder waits for its jobs to stop and for their statuses to be written.
+        /// The herder waits for its connectors and tasks to stop and for their statuses to be written.
         case stopping(then: () -> Void)
         case leaving
     }
@@ -27,7 +28,8 @@ public final class Herder {
     public private(set) var statuses = StatusTable()
     /// Called with a logger's name and level when a user changes the level on all workers (KIP-976).
     public var onLoggerLevel: (String, String) -> Void = { _, _ in }
-    /// Called with the time until which the group gives this worker's jobs to no other worker.
+    /// Called with the time at which the worker's group session expires. Until that time, the group assigns this
+    /// worker's connectors and tasks to no other worker.
     public var onSessionRenewed: (Instant) -> Void = { _ in }
 
     let runtime: ClientRuntime
@@ -77,7 +79,7 @@ public final class Herder {
     /// The worker's group membership, or nil in standalone mode.
     public var membership: WorkerMembership? { group?.membership }
 
-    /// The times of the rebalances that this worker has completed, or nil if there was none.
+    /// The end time and the durations of this worker's rebalances, or nil before the first rebalance has completed.
     public var rebalanceTimes: RebalanceTimes? { group?.rebalanceTimes }
 
     /// True if the worker has read its topics and has an assignment.
@@ -86,10 +88,10 @@ public final class Herder {
         return group == nil || membership?.assignment != nil
     }
 
-    /// The error that describes the deletion of the config topic or the status topic, if one was deleted.
+    /// The error to report if the config topic or the status topic was deleted, or nil if both topics exist.
     public var topicDeletion: ClientError? { configLog.deletion ?? statusLog.deletion }
 
-    /// The jobs that this worker should run.
+    /// The connectors and tasks that this worker should run.
     public var assignedJobs: Set<Job> {
         guard case .running = phase else { return [] }
         return membership?.jobs ?? Set(config.jobs)
@@ -97,9 +99,10 @@ public final class Herder {
 
     // MARK: Lifecycle
 
-    /// Reads the internal topics and starts to join the group. An error is permanent, such as a missing ACL.
+    /// Reads the internal topics and starts to join the group. `then` receives only errors that retries cannot resolve,
+    /// such as a missing ACL.
     public func start(then: @escaping Completion) {
-        statusLog.start(receive: { [weak self] entry, _ in self?.receivedStatus(entry) }) {
+        statusLog.start(receive: { [weak self] in self?.receivedStatus($0, at: $1) }) {
             [self] error in
             if let error { return then(.failed("open the status topic", error)) }
             configLog.start(receive: { [weak self] in self?.receivedConfig($0, at: $1) }) {
@@ -111,13 +114,13 @@ public final class Herder {
         }
     }
 
-    /// Stops all jobs, leaves the group and closes the clients. Call it once.
+    /// Stops all connectors and tasks, leaves the group and closes the clients. Call this method only once.
     public func stop(then: @escaping () -> Void) {
         phase = .stopping(then: then)
         scheduleAdvance()
     }
 
-    // MARK: Events of jobs
+    // MARK: Events of connectors and tasks
 
     /// Records that a run has started, paused or resumed.
     public func runChangedState(_ run: RunID, isPaused: Bool) {
@@ -148,7 +151,7 @@ public final class Herder {
         scheduleAdvance()
     }
 
-    /// Restarts a job. Returns false if this worker does not have it.
+    /// Restarts a connector or task. Returns false if it is not assigned to this worker.
     public func restartLocally(_ job: Job) -> Bool {
         scheduleAdvance()
         return supervisor.restart(job)
@@ -182,7 +185,7 @@ public final class Herder {
                 supervisor.restart(job, onlyIfFailed: onlyFailed)
             }
         case .connector(let name, nil) where membership?.isLeader != false:
-            // The leader also deletes the statuses, because some jobs may have no worker at the moment.
+            // The leader also deletes the statuses, because some of the tasks may have no worker at the moment.
             let jobs = statuses.jobs.keys.filter { $0.connector == name }.sorted()
             writeStatus(jobs.map { .job($0, nil) } + statuses.topicResets(of: name))
         case .loggerLevel(let name, let level): onLoggerLevel(name, level)
@@ -191,14 +194,14 @@ public final class Herder {
         scheduleAdvance()
     }
 
-    private func receivedStatus(_ entry: LogEntry) {
+    private func receivedStatus(_ entry: LogEntry, at offset: Int64) {
         guard let record = StatusRecord(entry) else {
-            return log.write(.warn, "statusRecordIgnored", peer: "")
+            return log.write(.warn, "statusRecordIgnored", peer: "", ["offset": offset])
         }
         statuses.apply(record)
         guard case .job(let job, let status) = record else { return }
-        // A late write of the job's previous worker must not hide the current status. When a group changes to the eager
-        // protocol, that worker releases the job in the current generation.
+        // A late write by the previous worker of a connector or task must not hide the current status. When a group
+        // changes to the eager protocol, the previous worker reports UNASSIGNED in the current generation.
         let isStale =
             status.map {
                 $0.workerID != configuration.workerID

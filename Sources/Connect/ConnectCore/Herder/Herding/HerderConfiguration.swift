@@ -15,7 +15,7 @@ public struct HerderConfiguration: Sendable {
         public var statusTopic: InternalTopic
         /// Whether the leader writes the config topic in transactions, which fences earlier leaders (KIP-618).
         public var hasTransactionalLeader = false
-        /// The age at which the leader replaces the session key, or nil for never.
+        /// The age at which the leader replaces the session key, or nil if the key never expires.
         public var sessionKeyLifetime: Duration? = .seconds(3_600)
         /// The TLS settings of requests to other workers.
         public var tls = TLSSettings()
@@ -38,7 +38,7 @@ public struct HerderConfiguration: Sendable {
     /// The host and port of the worker's REST API, which identify the worker in statuses.
     public var workerID: String
     public var restartPolicy = RestartPolicy()
-    /// Nil means standalone mode.
+    /// The settings of distributed mode, or nil for a standalone worker.
     public var cluster: Cluster?
 
     public init(workerID: String, cluster: Cluster?) {
@@ -46,11 +46,13 @@ public struct HerderConfiguration: Sendable {
     }
 }
 
-/// The executor of a worker's jobs. The herder calls it on its event loop, so it must not block.
+/// The component that runs a worker's connectors and tasks. The herder calls its methods on the event loop, so the
+/// methods must not block.
 public protocol JobRunner: AnyObject {
-    /// Starts a run. The runner must eventually call `Herder.runEnded` for it.
+    /// Starts a connector or task. The runner must call `Herder.runEnded` when the run has ended.
     func start(_ run: RunID, _ spec: JobSpec, isPaused: Bool)
-    /// Stops a run. If the run does not end within a time limit, the runner abandons it and reports that it has ended.
+    /// Stops a connector or task. If the run does not end within a time limit, the runner abandons it and reports that
+    /// it has ended.
     func stop(_ run: RunID)
     func setPaused(_ run: RunID, _ isPaused: Bool)
     /// Returns the version of the plug-in of a connector with these settings.
