@@ -38,7 +38,8 @@ struct StorageFormatTests {
     }
 
     @Test func `status keys are split correctly if names contain separators`() {
-        let status = JobStatus(.failed, trace: "t", workerID: "h:1", generation: 4, version: "1")
+        let status = ConnectorOrTaskStatus(
+            .failed, trace: "t", workerID: "h:1", generation: 4, version: "1")
         let records: [StatusRecord] = [
             .job(Job("a-1"), status), .job(Job("a-1", task: 0), status), .job(Job("a"), nil),
             .topic("t", Job("b:connector-c", task: 1), discoveredAt: Timestamp(5)),
@@ -47,7 +48,9 @@ struct StorageFormatTests {
         #expect(records[3].entry.key.utf8 == "status-topic-t:connector-b:connector-c")
     }
 
-    @Test func `task configurations take effect only after a commit record and only if none is missing`() {
+    @Test
+    func `task configurations take effect only after a commit record and only if none is missing`()
+    {
         var config = ClusterConfigState()
         config.append([.connector("a", [:]), .task(Job("a", task: 1), [:])])
         #expect(config.jobs == [Job("a")])
@@ -78,7 +81,8 @@ struct StorageFormatTests {
         #expect(try table.entries(storing: [partition: nil], of: "c") == [entry(key, nil)])
     }
 
-    @Test func `the offsets file decodes to the encoded entries, and a truncated file is rejected`() {
+    @Test func `the offsets file decodes to the encoded entries, and a truncated file is rejected`()
+    {
         let entries = [entry("k1", "v1"), entry("k2", nil), entry("k3", "")]
         let file = JavaOffsetsFile.encode(entries)
         #expect(JavaOffsetsFile.decode(file) == entries)

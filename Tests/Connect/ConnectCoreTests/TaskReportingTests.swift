@@ -19,7 +19,7 @@ struct TaskReportingTests {
     }
 
     @Test func `a status record keeps the progress and the retried error of a task`() {
-        var status = JobStatus(.running, workerID: "worker:8083", generation: 3)
+        var status = ConnectorOrTaskStatus(.running, workerID: "worker:8083", generation: 3)
         status.activity.progress = TaskProgress(activity: "snapshot", completed: 5, total: 9)
         status.activity.retryCause = "The database is unreachable."
         let record = StatusRecord.job(Job("source", task: 0), status)

@@ -53,7 +53,9 @@ struct WorkerDecisionTests {
     }
 
     @Test(arguments: [true, false])
-    func `the tasks of a lost worker stay unassigned until the worker returns or the delay ends`(returns: Bool) throws {
+    func `the tasks of a lost worker stay unassigned until the worker returns or the delay ends`(
+        returns: Bool
+    ) throws {
         let jobs = (0..<4).map { Job("c", task: $0) }
         var members = ["a", "b"].map { WorkerMetadata(url: $0, configOffset: 0, jobs: []) }
         var assignor = CooperativeAssignor(lostWorkerDelay: .seconds(30))
@@ -67,16 +69,21 @@ struct WorkerDecisionTests {
         #expect(last?.added == lost && last?.delay == .zero)
     }
 
-    @Test func `a failed connector restarts with exponential backoff until the attempt limit is reached`() throws {
+    @Test
+    func `a failed connector restarts with exponential backoff until the attempt limit is reached`()
+        throws
+    {
         var policy = RestartPolicy()
         policy.attemptsMax = 3
-        var (supervisor, config, now) = (JobSupervisor(policy), ClusterConfigState(), Instant.zero)
+        var (supervisor, config, now) = (
+            ConnectorAndTaskSupervisor(policy), ClusterConfigState(), Instant.zero
+        )
         config.append([.connector("c", [:])])
         var delays: [Duration] = []
         while case .start(let run, _, _)? = supervisor.reconcile(
             [Job("c")], config, mayStart: true, now: now
         ).first {
-            supervisor.ended(run, JobFailure(trace: "t", isRestartable: true), now: now)
+            supervisor.ended(run, ConnectorOrTaskFailure(trace: "t", isRestartable: true), now: now)
             let effects = supervisor.reconcile([Job("c")], config, mayStart: true, now: now)
             #expect(effects == (delays.isEmpty ? [.report(Job("c"), .failed, trace: "t")] : []))
             guard supervisor.nextDeadline(now: now) != .distantFuture else { break }
@@ -104,7 +111,7 @@ struct WorkerDecisionTests {
     }
 
     @Test func `a retriable error is retried until the timeout, and never skipped`() {
-        let policy = ErrorPolicy(
+        let policy = RecordErrorPolicy(
             toleratesAll: true, retryTimeout: .seconds(1), backoffMax: .seconds(60))
         let retriable = ConnectError(.retriable, "")
         #expect(

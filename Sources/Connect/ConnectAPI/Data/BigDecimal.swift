@@ -10,8 +10,8 @@ public struct BigDecimal: Hashable, Sendable {
     private enum Unscaled: Hashable {
         case small(Int64)
         /// The cases `positive` and `negative` hold only numbers outside the range of `Int64`.
-        case positive(Magnitude)
-        case negative(Magnitude)
+        case positive(BigUnsignedInteger)
+        case negative(BigUnsignedInteger)
     }
 
     private let unscaled: Unscaled
@@ -25,7 +25,7 @@ public struct BigDecimal: Hashable, Sendable {
         self.scale = scale
     }
 
-    private init(_ magnitude: Magnitude, isNegative: Bool, scale: Int32) {
+    private init(_ magnitude: BigUnsignedInteger, isNegative: Bool, scale: Int32) {
         let low = magnitude.low64
         if magnitude.limbs.count <= 2, low <= UInt64(Int64.max) + (isNegative ? 1 : 0) {
             unscaled = .small(Int64(truncatingIfNeeded: isNegative ? 0 &- low : low))
@@ -47,7 +47,7 @@ public struct BigDecimal: Hashable, Sendable {
             self.init(
                 unscaled: bytes.reduce(isNegative ? -1 : 0) { $0 << 8 | Int64($1) }, scale: scale)
         } else {
-            let magnitude = Magnitude(bigEndian: isNegative ? Self.negated(bytes) : bytes)
+            let magnitude = BigUnsignedInteger(bigEndian: isNegative ? Self.negated(bytes) : bytes)
             self.init(magnitude, isNegative: isNegative, scale: scale)
         }
     }
@@ -83,7 +83,7 @@ public struct BigDecimal: Hashable, Sendable {
         if digitCount <= 18 {
             self.init(unscaled: isNegative ? -small : small, scale: Int32(scale))
         } else {
-            let magnitude = Magnitude(digits: mantissa.filter { $0 != UInt8(ascii: ".") })
+            let magnitude = BigUnsignedInteger(digits: mantissa.filter { $0 != UInt8(ascii: ".") })
             self.init(magnitude, isNegative: isNegative, scale: Int32(scale))
         }
     }
@@ -142,7 +142,8 @@ public struct BigDecimal: Hashable, Sendable {
             digits.suffix(max(-added, 0)).allSatisfy({ $0 == zero })
         else { return nil }
         let shifted = digits.dropLast(max(-added, 0)) + repeatElement(zero, count: max(added, 0))
-        return BigDecimal(Magnitude(digits: shifted), isNegative: isNegative, scale: newScale)
+        return BigDecimal(
+            BigUnsignedInteger(digits: shifted), isNegative: isNegative, scale: newScale)
     }
 
     /// The number without an exponent, like Java's `toPlainString`.

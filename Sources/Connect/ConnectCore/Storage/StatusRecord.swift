@@ -41,7 +41,7 @@ public struct TaskActivity: Hashable, Sendable {
 }
 
 /// The state of a connector or a task, as its worker reports it.
-public struct JobStatus: Hashable, Sendable {
+public struct ConnectorOrTaskStatus: Hashable, Sendable {
     public enum State: String, Hashable, Sendable, CaseIterable {
         case unassigned = "UNASSIGNED"
         case running = "RUNNING"
@@ -74,7 +74,7 @@ public struct JobStatus: Hashable, Sendable {
 /// A record of the status topic, in the format of Kafka's `KafkaStatusBackingStore`.
 public enum StatusRecord: Hashable, Sendable {
     /// The status of a connector or task. A nil status is a tombstone for a deleted connector or task.
-    case job(Job, JobStatus?)
+    case job(Job, ConnectorOrTaskStatus?)
     /// A topic that a task has used (KIP-558). A nil time removes the topic from the connector's list.
     case topic(String, Job, discoveredAt: Timestamp?)
 
@@ -128,11 +128,11 @@ public enum StatusRecord: Hashable, Sendable {
             self = .job(job, nil)
             return
         }
-        guard let state = value["state"]?.string.flatMap(JobStatus.State.init),
+        guard let state = value["state"]?.string.flatMap(ConnectorOrTaskStatus.State.init),
             let worker = value["worker_id"]?.string,
             let generation = value["generation"]?.number?.int64
         else { return nil }
-        var status = JobStatus(
+        var status = ConnectorOrTaskStatus(
             state, trace: value["trace"]?.string, workerID: worker,
             generation: Int32(clamping: generation),
             version: value["version"]?.string)
@@ -143,7 +143,7 @@ public enum StatusRecord: Hashable, Sendable {
 
 /// The latest contents of the status topic.
 public struct StatusTable: Sendable {
-    public private(set) var jobs: [Job: JobStatus] = [:]
+    public private(set) var jobs: [Job: ConnectorOrTaskStatus] = [:]
     /// The topics that each connector has used.
     public private(set) var topics: [String: Set<String>] = [:]
 

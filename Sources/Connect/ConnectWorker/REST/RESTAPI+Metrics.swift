@@ -59,7 +59,7 @@ extension MetricsPage {
         }
     }
 
-    fileprivate mutating func addRebalances(_ current: RESTAPI.Snapshot, now: Instant) {
+    fileprivate mutating func addRebalances(_ current: RESTAPI.HerderSnapshot, now: Instant) {
         guard let membership = current.membership else { return }
         let prefix = "connect_worker_rebalance_metrics_"
         gauge(prefix + "epoch", "The generation of the worker group.", membership.generation)
@@ -85,8 +85,8 @@ extension MetricsPage {
             recent.maximum)
     }
 
-    fileprivate mutating func addStates(_ jobs: [Job], _ current: RESTAPI.Snapshot) {
-        func state(_ job: Job) -> JobStatus.State {
+    fileprivate mutating func addStates(_ jobs: [Job], _ current: RESTAPI.HerderSnapshot) {
+        func state(_ job: Job) -> ConnectorOrTaskStatus.State {
             current.statuses.jobs[job]?.state ?? .unassigned
         }
         for (name, isTask) in [
@@ -101,8 +101,9 @@ extension MetricsPage {
         let states = Dictionary(grouping: jobs.filter(\.isTask), by: \.connector).mapValues {
             $0.map(state)
         }
-        for wanted: JobStatus.State? in [nil, .running, .paused, .failed, .unassigned, .restarting]
-        {
+        for wanted: ConnectorOrTaskStatus.State? in [
+            nil, .running, .paused, .failed, .unassigned, .restarting,
+        ] {
             let word = wanted?.rawValue.lowercased() ?? "total"
             begin(
                 "connect_worker_metrics_connector_\(word)_task_count", "gauge",
@@ -152,7 +153,8 @@ extension MetricsPage {
         for gauge in TaskGauge.allCases {
             add(gauge.rawValue, "gauge", gauge.help, tasks) { $0.gauges[gauge] }
         }
-        for (word, state) in [("running", JobStatus.State.running), ("pause", .paused)] {
+        for (word, state) in [("running", ConnectorOrTaskStatus.State.running), ("pause", .paused)]
+        {
             let help = "The fraction of the time that the task was \(state.rawValue.lowercased())."
             add("connector_task_metrics_\(word)_ratio", "gauge", help, tasks) {
                 $0.ratio(of: state, now: now)

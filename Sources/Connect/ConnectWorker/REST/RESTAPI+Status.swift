@@ -19,7 +19,7 @@ extension RESTAPI {
         return .json(.object(members))
     }
 
-    func info(_ name: String, in current: Snapshot) throws -> JSONValue {
+    func info(_ name: String, in current: HerderSnapshot) throws -> JSONValue {
         let connector = try current.config.existing(name)
         return JSONValue([
             "name": .string(name), "config": JSONValue(settings: connector.settings),
@@ -29,7 +29,8 @@ extension RESTAPI {
     }
 
     /// - Parameter restarting: The connectors and tasks that are shown as RESTARTING.
-    func status(_ name: String, in current: Snapshot, restarting: Set<Job> = []) throws -> JSONValue
+    func status(_ name: String, in current: HerderSnapshot, restarting: Set<Job> = []) throws
+        -> JSONValue
     {
         let connector = try current.config.existing(name)
         let metrics = worker.metrics.snapshot
@@ -61,7 +62,7 @@ extension RESTAPI {
     }
 
     /// Returns the task that the request's path identifies, and the herder's current state.
-    func task(_ call: Call) throws -> (Job, Snapshot) {
+    func task(_ call: Call) throws -> (Job, HerderSnapshot) {
         let current = try snapshot(with: call.name)
         guard let job = Int(call.parameters[1]).map({ Job(call.name, task: $0) }),
             current.config.contains(job)
@@ -104,7 +105,8 @@ extension RESTAPI {
     }
 
     private func state(
-        of job: Job, in current: Snapshot, isRestarting: Bool, metrics: WorkerMetrics.TaskMetrics?
+        of job: Job, in current: HerderSnapshot, isRestarting: Bool,
+        metrics: WorkerMetrics.TaskMetrics?
     ) -> JSONValue {
         let status = current.statuses.jobs[job]
         // The activity in the status topic is a few seconds old, so the task's own worker reports the task's current

@@ -83,13 +83,15 @@ extension RESTAPI {
                 "The connector type \(className) does not match the requested type \(call.name).")
         }
         return .json(
-            try ConnectorValidation(settings, worker: worker, interruption: makeTimeoutInterruption()).json)
+            try ConnectorValidation(
+                settings, worker: worker, interruption: makeTimeoutInterruption()
+            ).json)
     }
 
     /// Applies the transforms of `config` to `record`. Kafka has no such endpoint.
     func dryRun(_ call: Call) throws -> HTTPResponse {
         let body = try call.body()
-        let run = try DryRun((body["config"] ?? .null).requireSettings(), worker: worker)
+        let run = try TransformDryRun((body["config"] ?? .null).requireSettings(), worker: worker)
         return .json(JSONValue(["steps": .array(try run.steps(for: body["record"] ?? .null))]))
     }
 

@@ -20,7 +20,7 @@ final class RESTAPI: Sendable {
     }
 
     /// A copy of the herder's state.
-    struct Snapshot: Sendable {
+    struct HerderSnapshot: Sendable {
         let config: ClusterConfigState
         let statuses: StatusTable
         let membership: WorkerMembership?
@@ -91,10 +91,10 @@ final class RESTAPI: Sendable {
 
     // MARK: The herder
 
-    func snapshot() throws(ConnectError) -> Snapshot {
-        try herder.promise(of: Snapshot.self) { herder, done in
+    func snapshot() throws(ConnectError) -> HerderSnapshot {
+        try herder.promise(of: HerderSnapshot.self) { herder, done in
             done(
-                Snapshot(
+                HerderSnapshot(
                     config: herder.config, statuses: herder.statuses, membership: herder.membership,
                     rebalanceTimes: herder.rebalanceTimes, assignedJobs: herder.assignedJobs,
                     isReady: herder.isReady))
@@ -103,7 +103,7 @@ final class RESTAPI: Sendable {
 
     /// Returns a snapshot that contains the named connector. If the connector is unknown, the method first reads the
     /// config topic to its end, because another worker may just have created the connector.
-    func snapshot(with name: String) throws -> Snapshot {
+    func snapshot(with name: String) throws -> HerderSnapshot {
         var current = try snapshot()
         if current.config.connectors[name] == nil {
             try perform { $0.refreshConfig(then: $1) }
@@ -139,7 +139,7 @@ final class RESTAPI: Sendable {
 
     /// Returns the latest state if this worker is the leader. A follower throws an error that makes `RESTFrontend`
     /// forward the request to the leader.
-    func leaderSnapshot() throws -> Snapshot {
+    func leaderSnapshot() throws -> HerderSnapshot {
         try change { _ in [] }
         return try snapshot()
     }

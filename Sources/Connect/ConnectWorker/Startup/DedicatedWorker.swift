@@ -180,7 +180,7 @@ package final class DedicatedWorker: Sendable {
     private func writeConnectors(_ shutdown: Interruption) throws(ConnectError) {
         let connectors = specification.connectors.map { (name: $0["name"] ?? "", settings: $0) }
         try api.herder.promise(of: RequestError?.self) { herder, done in
-            let decide: Herder.Decision = { config in
+            let decide: Herder.ConfigChange = { config in
                 connectors.filter { config.connectors[$0.name]?.settings != $0.settings }
                     .map { .connector($0.name, $0.settings) }
             }

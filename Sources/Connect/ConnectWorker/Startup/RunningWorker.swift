@@ -81,7 +81,7 @@ final class RunningWorker: Sendable {
             config: config, plugins: plugins, logging: logging,
             cluster: herderConfiguration.cluster, offsets: offsets,
             clientThreads: threads)
-        let runner = ThreadRunner(
+        let runner = ThreadPerTaskRunner(
             worker, on: runtime.loop, workerVersion: ConnectWorker.kafkaVersion)
         let herder = Herder(
             herderConfiguration, runner: runner, runtime: runtime, http: http, log: log)

@@ -3,10 +3,10 @@ internal import ConnectAPI
 internal import Model
 internal import Records
 
-/// The context of a sink task. It collects the task's requests, which `SinkTaskRun` performs between calls.
+/// The context of a sink task. It collects the task's requests, which `WorkerSinkTask` performs between calls.
 final class SinkContext: SinkTaskContext, ServicedTaskContext, ErrantRecordReporter {
     let services: PluginServices
-    private let errors: ErrorHandler
+    private let errors: RecordErrorHandler
     private let pipeline: RecordPipeline
 
     var assignment: [SinkPartition] = []
@@ -16,7 +16,7 @@ final class SinkContext: SinkTaskContext, ServicedTaskContext, ErrantRecordRepor
     var pauses: [(partitions: [SinkPartition], isPaused: Bool)] = []
     var retryBackoff: Duration?
 
-    init(_ services: PluginServices, _ errors: ErrorHandler, _ pipeline: RecordPipeline) {
+    init(_ services: PluginServices, _ errors: RecordErrorHandler, _ pipeline: RecordPipeline) {
         (self.services, self.errors, self.pipeline) = (services, errors, pipeline)
     }
 

@@ -16,7 +16,7 @@ final class Worker: Sendable {
     /// The settings of distributed mode, or nil for a standalone worker.
     let cluster: HerderConfiguration.Cluster?
     let offsets: OffsetStore
-    let session: GroupSession
+    let session: WorkerSessionDeadline
     let metrics = WorkerMetrics()
     let pluginMetrics = PluginMetrics()
     /// The event loops of the tasks' clients. The herder has a separate event loop, so that busy tasks cannot delay
@@ -31,7 +31,7 @@ final class Worker: Sendable {
     ) {
         (self.config, self.plugins, self.logging) = (config, plugins, logging)
         (self.cluster, self.offsets, self.clientThreads) = (cluster, offsets, clientThreads)
-        session = GroupSession(shutdownTimeout: config[WorkerSetting.shutdownTimeout])
+        session = WorkerSessionDeadline(shutdownTimeout: config[WorkerSetting.shutdownTimeout])
         log = logging.log("org.apache.kafka.connect.runtime.Worker")
     }
 

@@ -92,16 +92,16 @@ final class WorkerMetrics: Sendable {
         var statistics: [TaskStatistic: SampleWindow] = [:]
         var gauges: [TaskGauge: Int] = [:]
         var activity = TaskActivity()
-        private var state: (value: JobStatus.State, since: Instant)?
-        private var timeInState: [JobStatus.State: Duration] = [:]
+        private var state: (value: ConnectorOrTaskStatus.State, since: Instant)?
+        private var timeInState: [ConnectorOrTaskStatus.State: Duration] = [:]
 
-        fileprivate mutating func enter(_ next: JobStatus.State, now: Instant) {
+        fileprivate mutating func enter(_ next: ConnectorOrTaskStatus.State, now: Instant) {
             if let state { timeInState[state.value, default: .zero] += now - state.since }
             state = (next, now)
         }
 
         /// Returns the fraction of the time since its first start that the task has spent in a state.
-        func ratio(of wanted: JobStatus.State, now: Instant) -> Double {
+        func ratio(of wanted: ConnectorOrTaskStatus.State, now: Instant) -> Double {
             var copy = self
             copy.enter(wanted, now: now)
             let total = copy.timeInState.values.reduce(Duration.zero, +)
@@ -138,7 +138,7 @@ final class WorkerMetrics: Sendable {
         update(job) { $0.gauges[gauge] = value }
     }
 
-    func setState(_ state: JobStatus.State, of job: Job) {
+    func setState(_ state: ConnectorOrTaskStatus.State, of job: Job) {
         update(job) { $0.enter(state, now: SystemClock.monotonic()) }
     }
 

@@ -79,10 +79,10 @@ final class SimulatedConnectCluster: @unchecked Sendable {
 }
 
 /// A worker whose tasks write transactions as an exactly-once source does.
-final class SimulatedWorker: JobRunner, HTTPTransport, @unchecked Sendable {
+final class SimulatedWorker: ConnectorAndTaskRunner, HTTPTransport, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
     struct Run {
-        let spec: JobSpec
+        let spec: ConnectorOrTaskSpec
         var producer: ClientDriver?
         var isWorking = false
     }
@@ -127,9 +127,9 @@ final class SimulatedWorker: JobRunner, HTTPTransport, @unchecked Sendable {
         (0..<Int(settings["tasks.max"]!)!).map { ["number": "\($0)"] }
     }
 
-    // MARK: JobRunner
+    // MARK: ConnectorAndTaskRunner
 
-    func start(_ run: RunID, _ spec: JobSpec, isPaused: Bool) {
+    func start(_ run: RunID, _ spec: ConnectorOrTaskSpec, isPaused: Bool) {
         runs[run] = Run(spec: spec, isWorking: !spec.job.isTask)
         guard spec.job.isTask else {
             herder.runChangedState(run, isPaused: false)
@@ -178,11 +178,11 @@ final class SimulatedWorker: JobRunner, HTTPTransport, @unchecked Sendable {
 
     /// Fails the run if there is an error. Returns whether it is still running.
     private func proceeds(_ run: RunID, after error: (any Error)?) -> Bool {
-        if let error { end(run, JobFailure(trace: "\(error)", isRestartable: true)) }
+        if let error { end(run, ConnectorOrTaskFailure(trace: "\(error)", isRestartable: true)) }
         return runs[run] != nil
     }
 
-    private func end(_ run: RunID, _ failure: JobFailure?) {
+    private func end(_ run: RunID, _ failure: ConnectorOrTaskFailure?) {
         guard let ended = runs.removeValue(forKey: run) else { return }
         herder.runEnded(run, failure)
         // Every other stopped task leaves a zombie producer behind, which only fencing can stop.

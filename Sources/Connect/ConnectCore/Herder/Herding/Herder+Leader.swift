@@ -5,10 +5,10 @@ internal import Ports
 internal import Telemetry
 
 /// The queue of config changes, which this worker performs if it is the leader and rejects otherwise.
-struct LeaderState {
+struct LeaderOperationQueue {
     struct Operation {
         let deadline: Instant
-        let decide: Herder.Decision
+        let decide: Herder.ConfigChange
         let then: Herder.Completion
     }
 
@@ -25,16 +25,16 @@ struct LeaderState {
 
 extension Herder {
     /// A function that receives the current configuration and returns the records to append to the config topic.
-    public typealias Decision = (ClusterConfigState) throws(RequestError) -> [ConfigRecord]
+    public typealias ConfigChange = (ClusterConfigState) throws(RequestError) -> [ConfigRecord]
 
     /// Changes the configuration. Changes run one at a time: each change reads the config topic to its end, calls
     /// `decide`, writes the records and reads them back. A follower fails with an error that contains the leader's URL.
-    public func changeConfig(_ decide: @escaping Decision, then: @escaping Completion) {
-        guard leader.operations.count < LeaderState.operationsMax else {
+    public func changeConfig(_ decide: @escaping ConfigChange, then: @escaping Completion) {
+        guard leader.operations.count < LeaderOperationQueue.operationsMax else {
             return then(RequestError(503, "The worker has too many pending requests. Retry later."))
         }
         leader.operations.append(
-            .init(deadline: now + LeaderState.queueTimeout, decide: decide, then: then))
+            .init(deadline: now + LeaderOperationQueue.queueTimeout, decide: decide, then: then))
         scheduleAdvance()
     }
 
@@ -69,7 +69,7 @@ extension Herder {
 
     /// Performs one config change. If the leader uses transactions, the write fails when another worker has claimed
     /// write access since this worker read the config topic.
-    private func perform(_ decide: @escaping Decision, then: @escaping Completion) {
+    private func perform(_ decide: @escaping ConfigChange, then: @escaping Completion) {
         configLog.claimWriteAccess { [self] error in
             if let error { return then(.failed("fence earlier leaders", error)) }
             refreshConfig { [self] error in
@@ -110,7 +110,7 @@ extension Herder {
 
     /// Writes a connector's task configurations to the config topic. Only the leader can do this.
     func writeTasks(_ tasks: [JobSettings], of name: String, then: @escaping Completion) {
-        let decide: Decision = { config throws(RequestError) in
+        let decide: ConfigChange = { config throws(RequestError) in
             guard let connector = config.connectors[name] else { throw .unknownConnector(name) }
             guard tasks.isEmpty || config.targetState(of: name) != .stopped else {
                 throw RequestError(409, "Connector \(name) is stopped, so it cannot have tasks.")
@@ -138,7 +138,7 @@ extension Herder {
                 return finish(error ?? .unknownConnector(name))
             }
             guard !connector.isFenced else { return finish(nil) }
-            let record: Decision = { config throws(RequestError) in
+            let record: ConfigChange = { config throws(RequestError) in
                 guard config.connectors[name]?.taskGeneration == connector.taskGeneration else {
                     throw RequestError(
                         409, "The tasks of connector \(name) changed while they were being fenced.")
@@ -164,7 +164,7 @@ extension Herder {
     }
 
     /// Completes once an exactly-once source task may create its producer, because all earlier tasks are fenced.
-    public func prepareExactlyOnceTask(_ spec: JobSpec, then: @escaping Completion) {
+    public func prepareExactlyOnceTask(_ spec: ConnectorOrTaskSpec, then: @escaping Completion) {
         let name = spec.job.connector
         let check: Completion = { [self] error in
             if error == nil { checkTaskIsCurrent(spec, then: then) } else { then(error) }
@@ -178,7 +178,7 @@ extension Herder {
 
     /// Fails if the task has a newer configuration. A task repeats this check after it has initialized its producer,
     /// because an earlier round of fencing would not have fenced that producer.
-    public func checkTaskIsCurrent(_ spec: JobSpec, then: @escaping Completion) {
+    public func checkTaskIsCurrent(_ spec: ConnectorOrTaskSpec, then: @escaping Completion) {
         refreshConfig { [self] error in
             let connector = config.connectors[spec.job.connector]
             let isCurrent = connector?.taskGeneration == spec.version && connector?.isFenced == true

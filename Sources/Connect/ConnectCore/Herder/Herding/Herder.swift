@@ -4,8 +4,8 @@ public import Ports
 public import Telemetry
 
 /// The driver of a worker's state machines. It replays the config and status topics, takes part in the worker group,
-/// and starts and stops connectors and tasks through a `JobRunner`. It corresponds to Kafka's `DistributedHerder` and
-/// `StandaloneHerder`.
+/// and starts and stops connectors and tasks through a `ConnectorAndTaskRunner`. It corresponds to Kafka's
+/// `DistributedHerder` and `StandaloneHerder`.
 ///
 /// A standalone worker acts as a cluster with a single member: it is always the leader, runs all connectors and tasks,
 /// and keeps its logs in memory. The herder is confined to the event loop of its `ClientRuntime`.
@@ -37,10 +37,10 @@ public final class Herder {
     let log: Log
     let configLog: any RecordLog
     let group: GroupDriver?
-    var leader = LeaderState()
+    var leader = LeaderOperationQueue()
     private let statusLog: any RecordLog
-    private let runner: any JobRunner
-    private var supervisor: JobSupervisor
+    private let runner: any ConnectorAndTaskRunner
+    private var supervisor: ConnectorAndTaskSupervisor
     private var phase = Phase.starting
     private var activities: [Job: TaskActivity] = [:]
     private var statusWritesInFlight = 0
@@ -49,14 +49,15 @@ public final class Herder {
 
     /// - Parameter http: The client for requests to the leader.
     public init(
-        _ configuration: HerderConfiguration, runner: any JobRunner, runtime: ClientRuntime,
+        _ configuration: HerderConfiguration, runner: any ConnectorAndTaskRunner,
+        runtime: ClientRuntime,
         http: any HTTPTransport,
         log: Log
     ) {
         (self.configuration, self.runner, self.runtime, self.http, self.log) = (
             configuration, runner, runtime, http, log
         )
-        supervisor = JobSupervisor(configuration.restartPolicy)
+        supervisor = ConnectorAndTaskSupervisor(configuration.restartPolicy)
         guard let cluster = configuration.cluster else {
             (configLog, statusLog, group) = (MemoryLog(), MemoryLog(), nil)
             return
@@ -133,7 +134,7 @@ public final class Herder {
         scheduleAdvance()
     }
 
-    public func runEnded(_ run: RunID, _ failure: JobFailure?) {
+    public func runEnded(_ run: RunID, _ failure: ConnectorOrTaskFailure?) {
         activities[run.job] = nil
         supervisor.ended(run, failure, now: now)
         scheduleAdvance()
@@ -215,12 +216,12 @@ public final class Herder {
 
     private var generation: Int32 { membership?.generation ?? 0 }
 
-    private func report(_ job: Job, _ state: JobStatus.State?, trace: String?) {
+    private func report(_ job: Job, _ state: ConnectorOrTaskStatus.State?, trace: String?) {
         let previous = statuses.jobs[job]
         if state == .unassigned, let previous, previous.generation > generation { return }
         let version = config.connectors[job.connector].flatMap { runner.pluginVersion($0.settings) }
         var status = state.map {
-            JobStatus(
+            ConnectorOrTaskStatus(
                 $0, trace: trace, workerID: configuration.workerID, generation: generation,
                 version: version)
         }

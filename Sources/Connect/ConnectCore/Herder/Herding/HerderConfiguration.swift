@@ -48,9 +48,9 @@ public struct HerderConfiguration: Sendable {
 
 /// The component that runs a worker's connectors and tasks. The herder calls its methods on the event loop, so the
 /// methods must not block.
-public protocol JobRunner: AnyObject {
+public protocol ConnectorAndTaskRunner: AnyObject {
     /// Starts a connector or task. The runner must call `Herder.runEnded` when the run has ended.
-    func start(_ run: RunID, _ spec: JobSpec, isPaused: Bool)
+    func start(_ run: RunID, _ spec: ConnectorOrTaskSpec, isPaused: Bool)
     /// Stops a connector or task. If the run does not end within a time limit, the runner abandons it and reports that
     /// it has ended.
     func stop(_ run: RunID)

@@ -6,7 +6,7 @@ private import Synchronization
 ///
 /// The herder stops all tasks when the session ends. After the process was suspended, however, a task can run before
 /// the herder does, although another worker has taken the task over.
-final class GroupSession: Sendable {
+final class WorkerSessionDeadline: Sendable {
     /// The time after the end of the session in which a stopping task may still commit its offsets.
     private let shutdownTimeout: Duration
     /// The time at which the session expires, or nil for a standalone worker, which has no session.

@@ -9,15 +9,15 @@ internal import Telemetry
 /// and `ExactlyOnceWorkerSourceTask`.
 ///
 /// An offset is stored only when Kafka has all records up to it. With exactly-once support, the offsets are written in
-/// the transaction of their records. `SourceTaskRun+Commits.swift` has both kinds of commit.
-final class SourceTaskRun {
+/// the transaction of their records. `WorkerSourceTask+Commits.swift` has both kinds of commit.
+final class WorkerSourceTask {
     static let keepAliveInterval = Duration.seconds(1)
     private static let stallTimeout = Duration.seconds(30)
     /// The size of the encoded records that are submitted at once. With their schemas, the records of one poll can be
     /// far larger than the data that the task has read.
     private static let submissionBytesMax = 512 << 10
 
-    let control: RunControl
+    let control: TaskThreadControl
     let services: PluginServices
     let producer: TaskProducer
     let context: Context
@@ -25,7 +25,7 @@ final class SourceTaskRun {
     let boundary: ConnectorSetting.TransactionBoundary?
     let commitInterval: Duration
     private let pipeline: RecordPipeline
-    private let errors: ErrorHandler
+    private let errors: RecordErrorHandler
     private let topicRules: TopicCreationRules
 
     /// The offsets of the open transaction, or those whose last commit failed.
@@ -42,7 +42,7 @@ final class SourceTaskRun {
     /// The error that the status shows while the producer is stalled.
     private var stall: ConnectError?
 
-    init(_ control: RunControl, _ services: PluginServices) throws(ConnectError) {
+    init(_ control: TaskThreadControl, _ services: PluginServices) throws(ConnectError) {
         (self.control, self.services, lastCommit) = (control, services, services.uptime)
         let (worker, setup) = (services.worker, services.setup)
         boundary = worker.isExactlyOnce ? setup.config[ConnectorSetting.boundary] : nil
@@ -51,7 +51,7 @@ final class SourceTaskRun {
             ?? worker.config[WorkerSetting.flushInterval]
         context = Context(services, definesBoundaries: boundary == .connector)
         pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
-        errors = try ErrorHandler(services)
+        errors = try RecordErrorHandler(services)
         topicRules = try TopicCreationRules(setup.config)
         let settings = try setup.clients.producer(
             transactionalID: boundary == nil
@@ -249,7 +249,7 @@ final class SourceTaskRun {
     }
 }
 
-extension SourceTaskRun {
+extension WorkerSourceTask {
     /// The context of a source task, which collects the task's transaction boundaries.
     final class Context: SourceTaskContext, ServicedTaskContext, TransactionContext {
         let services: PluginServices

@@ -5,15 +5,15 @@ internal import Ports
 
 /// The thread body of a connector, which generates the settings of its tasks. It corresponds to Kafka's
 /// `WorkerConnector`.
-struct ConnectorRun {
+struct WorkerConnector {
     /// The limits on the settings of one task and of all tasks, in bytes. The leader writes the configurations of all
     /// tasks at once, each as one record of the config topic.
     private static let sizeMax = (task: 1_040_000, total: 30 << 20)
 
-    private let control: RunControl
+    private let control: TaskThreadControl
     private let services: PluginServices
 
-    init(_ control: RunControl, _ services: PluginServices) {
+    init(_ control: TaskThreadControl, _ services: PluginServices) {
         (self.control, self.services) = (control, services)
     }
 

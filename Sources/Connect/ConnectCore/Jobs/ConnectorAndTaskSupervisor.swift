@@ -5,14 +5,14 @@ public import Model
 /// `reconcile` compares the running jobs with the config topic and the assignment, so the order and the batching of
 /// changes do not matter. A job has at most one run on a worker: a new run starts only after the previous run has
 /// ended.
-public struct JobSupervisor: Sendable {
+public struct ConnectorAndTaskSupervisor: Sendable {
     public enum Effect: Hashable, Sendable {
         /// Starts a connector or task. The driver must call `ended` when the run has ended.
-        case start(RunID, JobSpec, isPaused: Bool)
+        case start(RunID, ConnectorOrTaskSpec, isPaused: Bool)
         case stop(RunID)
         case setPaused(RunID, Bool)
         /// Writes a job's status. A nil state deletes the status.
-        case report(Job, JobStatus.State?, trace: String?)
+        case report(Job, ConnectorOrTaskStatus.State?, trace: String?)
         /// Asks the leader to write a connector's task configurations. The driver must then call `publicationEnded`.
         case publishTasks(String, [JobSettings])
     }
@@ -25,20 +25,20 @@ public struct JobSupervisor: Sendable {
         case idle
         case active(RunID, since: Instant)
         case stopping(RunID)
-        case failed(JobFailure, restartAt: Instant)
+        case failed(ConnectorOrTaskFailure, restartAt: Instant)
     }
 
     private struct Entry {
         var phase = Phase.idle
-        /// The `JobSpec.version` of the last run.
+        /// The `ConnectorOrTaskSpec.version` of the last run.
         var version: Int64?
         /// Whether a pause was requested.
         var isPaused = false
         /// The state that the run has confirmed, or nil while it is starting.
-        var runState: JobStatus.State?
+        var runState: ConnectorOrTaskStatus.State?
         var isRestartRequested = false
         var failures = 0
-        var reported: (state: JobStatus.State, trace: String?)?
+        var reported: (state: ConnectorOrTaskStatus.State, trace: String?)?
         /// The task configurations that the running connector has generated.
         var proposedTasks: [JobSettings]?
         /// The earliest time at which the task configurations may be sent to the leader. It is in the distant future
@@ -82,7 +82,7 @@ public struct JobSupervisor: Sendable {
     }
 
     /// Records the end of a run. A run that ends without a failure, and was not stopped, starts again at once.
-    public mutating func ended(_ run: RunID, _ failure: JobFailure?, now: Instant) {
+    public mutating func ended(_ run: RunID, _ failure: ConnectorOrTaskFailure?, now: Instant) {
         guard var entry = entries[run.job] else { return }
         switch entry.phase {
         case .stopping(run): entry.phase = .idle
@@ -126,7 +126,7 @@ public struct JobSupervisor: Sendable {
         _ assigned: Set<Job>, _ config: ClusterConfigState, mayStart: Bool, now: Instant
     ) -> [Effect] {
         for job in assigned.union(entries.keys).sorted() {
-            guard assigned.contains(job), let spec = JobSpec(job, in: config) else {
+            guard assigned.contains(job), let spec = ConnectorOrTaskSpec(job, in: config) else {
                 release(job, isDeleted: !config.contains(job))
                 continue
             }
@@ -156,7 +156,8 @@ public struct JobSupervisor: Sendable {
     }
 
     private mutating func advance(
-        _ entry: inout Entry, _ spec: JobSpec, _ target: TargetState, mayStart: Bool, now: Instant
+        _ entry: inout Entry, _ spec: ConnectorOrTaskSpec, _ target: TargetState, mayStart: Bool,
+        now: Instant
     ) {
         // As in Kafka, pausing stops the connector itself but keeps its tasks.
         let shouldRun = target == .started || (target == .paused && spec.job.isTask)
@@ -197,7 +198,7 @@ public struct JobSupervisor: Sendable {
     }
 
     private mutating func setStatus(
-        _ entry: inout Entry, _ job: Job, _ state: JobStatus.State, trace: String? = nil
+        _ entry: inout Entry, _ job: Job, _ state: ConnectorOrTaskStatus.State, trace: String? = nil
     ) {
         guard entry.reported?.state != state || entry.reported?.trace != trace else { return }
         entry.reported = (state, trace)

@@ -5,7 +5,7 @@ internal import Platform
 internal import Ports
 
 /// The thread-safe link between the herder and the thread of one connector or task.
-final class RunControl: Sendable {
+final class TaskThreadControl: Sendable {
     private struct State {
         var isPaused: Bool
         /// The pause state that was last reported to the herder.
@@ -15,16 +15,16 @@ final class RunControl: Sendable {
     }
 
     let id: RunID
-    let spec: JobSpec
+    let spec: ConnectorOrTaskSpec
     let herder: LoopBound<Herder>
     let interruption = Interruption()
     private let metrics: WorkerMetrics
-    private let session: GroupSession
+    private let session: WorkerSessionDeadline
     private let state: ConditionMonitor<State>
 
     init(
-        _ id: RunID, _ spec: JobSpec, isPaused: Bool, herder: LoopBound<Herder>,
-        metrics: WorkerMetrics, session: GroupSession
+        _ id: RunID, _ spec: ConnectorOrTaskSpec, isPaused: Bool, herder: LoopBound<Herder>,
+        metrics: WorkerMetrics, session: WorkerSessionDeadline
     ) {
         (self.id, self.spec, self.herder, self.metrics) = (id, spec, herder, metrics)
         self.session = session

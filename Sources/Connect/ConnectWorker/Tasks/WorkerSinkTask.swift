@@ -9,7 +9,7 @@ internal import Telemetry
 ///
 /// The run commits only offsets that the task has declared safe, and only after the dead-letter topic has all records
 /// that were skipped before them.
-final class SinkTaskRun {
+final class WorkerSinkTask {
     /// The position of the task in one partition.
     private struct Position {
         /// The offset after the last record that the task has accepted or that was skipped.
@@ -22,11 +22,11 @@ final class SinkTaskRun {
 
     private static let pollInterval = Duration.milliseconds(500)
 
-    private let control: RunControl
+    private let control: TaskThreadControl
     private let services: PluginServices
     private let consumer: TaskConsumer
     private let pipeline: RecordPipeline
-    private let errors: ErrorHandler
+    private let errors: RecordErrorHandler
     private let context: SinkContext
     private let batchSize: Int
     private let commitInterval: Duration
@@ -47,11 +47,11 @@ final class SinkTaskRun {
     /// The ID of each assigned topic, and the ID that it replaced, which a broker with stale metadata may still report.
     private var topicIDs: [Identifier: (current: TopicID, former: TopicID?)] = [:]
 
-    init(_ control: RunControl, _ services: PluginServices) throws(ConnectError) {
+    init(_ control: TaskThreadControl, _ services: PluginServices) throws(ConnectError) {
         (self.control, self.services, lastCommit) = (control, services, services.uptime)
         let (worker, setup) = (services.worker, services.setup)
         pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
-        errors = try ErrorHandler(services)
+        errors = try RecordErrorHandler(services)
         context = SinkContext(services, errors, pipeline)
         commitInterval = worker.config[WorkerSetting.flushInterval]
         commitTimeout = worker.config[WorkerSetting.flushTimeout]

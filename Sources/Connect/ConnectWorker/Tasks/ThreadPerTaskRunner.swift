@@ -5,9 +5,9 @@ internal import Platform
 internal import Ports
 internal import Telemetry
 
-/// The `JobRunner` that gives each connector and task a thread of its own, because plug-ins block. It is confined to
-/// the herder's event loop.
-final class ThreadRunner: JobRunner {
+/// The `ConnectorAndTaskRunner` that gives each connector and task a thread of its own, because plug-ins block. It is
+/// confined to the herder's event loop.
+final class ThreadPerTaskRunner: ConnectorAndTaskRunner {
     /// The minimum time between two writes of a task's progress to the status topic.
     private static let activityInterval = Duration.seconds(2)
 
@@ -16,7 +16,7 @@ final class ThreadRunner: JobRunner {
     private let workerVersion: String
     /// The herder, which is created after its runner.
     weak var herder: Herder?
-    private var runs: [RunID: RunControl] = [:]
+    private var runs: [RunID: TaskThreadControl] = [:]
     private var isActivityReportDue = false
 
     init(_ worker: Worker, on loop: any EventLoop, workerVersion: String) {
@@ -30,9 +30,9 @@ final class ThreadRunner: JobRunner {
         }
     }
 
-    func start(_ run: RunID, _ spec: JobSpec, isPaused: Bool) {
+    func start(_ run: RunID, _ spec: ConnectorOrTaskSpec, isPaused: Bool) {
         guard let herder else { return }
-        let control = RunControl(
+        let control = TaskThreadControl(
             run, spec, isPaused: isPaused, herder: LoopBound(herder, on: loop),
             metrics: worker.metrics, session: worker.session)
         let runner = LoopBound(self, on: loop)
@@ -48,7 +48,7 @@ final class ThreadRunner: JobRunner {
         } catch {
             ended(
                 run,
-                JobFailure(
+                ConnectorOrTaskFailure(
                     trace: "The worker could not start a thread: \(error)", isRestartable: true))
         }
     }
@@ -80,7 +80,7 @@ final class ThreadRunner: JobRunner {
         }
     }
 
-    private func ended(_ run: RunID, _ failure: JobFailure?) {
+    private func ended(_ run: RunID, _ failure: ConnectorOrTaskFailure?) {
         guard let control = runs.removeValue(forKey: run), let herder else { return }
         var fields = run.job.logFields
         if let failure {
@@ -101,7 +101,9 @@ final class ThreadRunner: JobRunner {
     private static let traceLengthMax = 16_000
 
     /// Runs a connector or task on the calling thread until it is stopped or fails.
-    private static func execute(_ control: RunControl, _ worker: Worker) -> JobFailure? {
+    private static func execute(_ control: TaskThreadControl, _ worker: Worker)
+        -> ConnectorOrTaskFailure?
+    {
         var secrets: [String] = []
         do throws(ConnectError) {
             let setup = try worker.setUp(control.spec.connectorSettings)
@@ -109,7 +111,7 @@ final class ThreadRunner: JobRunner {
                 control.id.job, setup, worker: worker, interruption: control.interruption)
             secrets = services.secrets
             guard control.id.job.isTask else {
-                try ConnectorRun(control, services).run()
+                try WorkerConnector(control, services).run()
                 return nil
             }
             let settings = try ResolvedSettings(
@@ -118,15 +120,15 @@ final class ThreadRunner: JobRunner {
             let config = try setup.plugin.descriptor.config.parse(settings.values)
             try control.waitUntilStartAllowed()
             switch setup.plugin.factory {
-            case .source(let type): try SourceTaskRun(control, services).run(type, config)
-            case .sink(let type): try SinkTaskRun(control, services).run(type, config)
+            case .source(let type): try WorkerSourceTask(control, services).run(type, config)
+            case .sink(let type): try WorkerSinkTask(control, services).run(type, config)
             case .converter, .headerConverter, .transformation, .predicate: break
             }
             return nil
         } catch {
             if error.kind == .interrupted, control.interruption.isRequested { return nil }
             let trace = "\(error.javaClassName): \(error)".masking(secrets).prefix(traceLengthMax)
-            return JobFailure(
+            return ConnectorOrTaskFailure(
                 trace: String(trace), isRestartable: error.kind != .config && error.kind != .fatal)
         }
     }

@@ -7,14 +7,14 @@ internal import Records
 
 /// The retries, error tolerance, error log and dead-letter topic of one task (KIP-298). It corresponds to Kafka's
 /// `RetryWithToleranceOperator` and its reporters.
-final class ErrorHandler {
+final class RecordErrorHandler {
     /// The record that an error belongs to.
     enum Origin {
         case source(topic: String)
         case sink(ConsumerRecord)
     }
 
-    let policy: ErrorPolicy
+    let policy: RecordErrorPolicy
     private let services: PluginServices
     private let config: Config
     private var deadLetters: (topic: Identifier, producer: TaskProducer)?
@@ -23,7 +23,7 @@ final class ErrorHandler {
     init(_ services: PluginServices) throws(ConnectError) {
         (self.services, config) = (services, services.setup.config)
         let timeout = config[ConnectorSetting.retryTimeout]
-        policy = ErrorPolicy(
+        policy = RecordErrorPolicy(
             toleratesAll: config[ConnectorSetting.tolerance] == .all,
             retryTimeout: timeout < 0 ? nil : .milliseconds(timeout),
             backoffMax: config[ConnectorSetting.retryBackoffMax])

@@ -2,7 +2,7 @@ public import ConnectAPI
 internal import Model
 
 /// A connector's rules for records that a converter or a transform cannot process (KIP-298).
-public struct ErrorPolicy: Hashable, Sendable {
+public struct RecordErrorPolicy: Hashable, Sendable {
     public enum Decision: Hashable, Sendable {
         case retry(after: Duration)
         /// The record is reported and skipped.

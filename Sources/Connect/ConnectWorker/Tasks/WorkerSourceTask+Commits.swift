@@ -4,7 +4,7 @@ internal import ConnectCore
 internal import Model
 internal import Ports
 
-extension SourceTaskRun {
+extension WorkerSourceTask {
     private var flushTimeout: Duration { services.worker.config[WorkerSetting.flushTimeout] }
 
     func commitIfDue(_ task: any SourceTask, isPaused: Bool) throws(ConnectError) {

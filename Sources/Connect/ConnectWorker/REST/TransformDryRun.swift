@@ -11,7 +11,7 @@ internal import TextFormats
 /// A dry run has no side effects. It does not encode the result, because a converter may register a schema. It resolves
 /// config provider variables only in the settings of converters, and not in `schema.content`, because a transform or a
 /// schema's default could copy a secret into the response.
-final class DryRun {
+final class TransformDryRun {
     /// The maximum size in bytes of the JSON of all records in a response.
     private static let responseBytesMax = 16 << 20
 
@@ -68,7 +68,8 @@ final class DryRun {
                 let outcome = applies ? "applied" : "skipped"
                 steps.append(
                     step(
-                        transform.alias, transform.className, outcome, record: try recordJSON(record))
+                        transform.alias, transform.className, outcome,
+                        record: try recordJSON(record))
                 )
             } catch {
                 return steps + [step(transform.alias, transform.className, "failed", error: error)]

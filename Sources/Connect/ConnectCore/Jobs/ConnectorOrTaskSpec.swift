@@ -1,5 +1,5 @@
 /// The configuration with which the worker starts a connector or a task.
-public struct JobSpec: Hashable, Sendable {
+public struct ConnectorOrTaskSpec: Hashable, Sendable {
     public let job: Job
     /// The connector's settings, with config provider variables unresolved.
     public let connectorSettings: JobSettings
@@ -30,7 +30,7 @@ public struct RunID: Hashable, Sendable {
 }
 
 /// The reason why a connector or a task failed.
-public struct JobFailure: Hashable, Sendable {
+public struct ConnectorOrTaskFailure: Hashable, Sendable {
     /// The error text that the status shows.
     public let trace: String
     /// False if a restart cannot help, so the connector or task stays failed until an operator acts.

@@ -1,5 +1,5 @@
 /// An unsigned integer of any size, with only the operations that converting a `BigDecimal` needs.
-struct Magnitude: Hashable, Sendable {
+struct BigUnsignedInteger: Hashable, Sendable {
     /// The digits in base 2^32, least significant first, without leading zeros.
     private(set) var limbs: [UInt32] = []
 
