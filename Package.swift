@@ -79,6 +79,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("HTTPClient", uses: "CCurl", "Networking"),
         module("HTTPServer", uses: "CMicroHTTP", "HTTP", "Networking", for: .buildTime),
         module("ChildSupervision", uses: "HTTPServer"),
+        module("ObjectStore", uses: "Cryptography", "HTTP", "Platform"),
+        module("TimeFormats", uses: "Platform", "TextFormats"),
         module("SQLClient", uses: "CSQL", "Platform"),
         module(
             "IdentityProviders", uses: "CKerberos", "HTTPClient", "TextFormats", for: .buildTime),
@@ -129,14 +131,19 @@ let sources: KeyValuePairs<String, [Target]> = [
     ],
     "Sources/Connect": [
         module("ConnectAPI", uses: "TextFormats", for: .speed),
-        module("ConnectFormats", uses: "ConnectAPI", "RegistryClient", for: .speed),
+        module("ConnectFormats", uses: "ConnectAPI", "RegistryClient", "TimeFormats", for: .speed),
+        module("ConnectorKit", uses: "ConnectAPI", "HTTPClient"),
         module("ConnectCore", uses: "ClientRuntime", "ConnectAPI", "HTTP"),
         module("ConnectWorker", uses: "ClientSetup", "ConnectCore", "HTTPServer"),
-        module("ConnectHTTP", uses: "ConnectFormats"),
-        module("ConnectFiles", uses: "ConnectHTTP", "Cryptography"),
-        module("ConnectDatabase", uses: "ConnectFiles", "SQLClient", for: .speed),
+        module("ConnectHTTP", uses: "ConnectFormats", "ConnectorKit"),
+        module("ConnectFiles", uses: "ConnectFormats", "ConnectorKit", "ObjectStore"),
+        module(
+            "ConnectDatabase", uses: "ConnectFormats", "ConnectorKit", "Cryptography", "SQLClient",
+            for: .speed),
         module("ConnectMirror", uses: "ConnectWorker"),
-        module("MartletConnect", uses: "ConnectDatabase", "ConnectMirror", for: .buildTime),
+        module(
+            "MartletConnect", uses: "ConnectDatabase", "ConnectFiles", "ConnectHTTP",
+            "ConnectMirror", for: .buildTime),
     ],
     "Sources/Console": [
         module("Diagnostics", uses: "ClientRuntime", "Platform", for: .buildTime),
@@ -146,9 +153,9 @@ let sources: KeyValuePairs<String, [Target]> = [
         ).embeddingAssets(),
     ],
     "Sources/Tools": [
-        module("ToolKit", uses: "ClientSetup", "ConnectFormats", "Diagnostics", "Metadata"),
+        module("ToolKit", uses: "ClientSetup", "Diagnostics", "Metadata", "TimeFormats"),
         module("AdminTools", uses: "Balancing", "LogStorage", "ToolKit", for: .buildTime),
-        module("ClientTools", uses: "ToolKit"),
+        module("ClientTools", uses: "RegistryClient", "ToolKit"),
         module("StorageTools", uses: "LogStorage", "ToolKit", for: .buildTime),
         module("NodeTools", uses: "Balancing", "RegistryServer", "StorageTools", for: .buildTime),
         module(
@@ -156,10 +163,10 @@ let sources: KeyValuePairs<String, [Target]> = [
             for: .buildTime),
     ],
     "Sources/Executables": [
-        executable("martlet", uses: "Broker", "ChildSupervision", "Tools").linking(
-            withoutExportedSymbols()),
+        executable("martlet", uses: "Broker", "ChildSupervision", "Tools")
+            .linking(withoutExportedSymbols()),
         executable("simulate", uses: "MartletStreamsSimulation", "Platform", "RegistryCore")
-            .linking(nonAtomicReferenceCounting()),
+            .excluding("simulate.md").linking(nonAtomicReferenceCounting()),
     ],
 ]
 
@@ -212,6 +219,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("IdentityProvidersTests"),
         tests("LogStorageTests", uses: "TestSupport"),
         tests("NetworkingTests"),
+        tests("ObjectStoreTests"),
         tests("PlatformTests"),
         tests("SQLClientTests"),
     ],

@@ -25,8 +25,18 @@ struct BrokerIsolationTests {
         let reached = modules(reachableFrom: modules(in: [.server]).union(["ChildSupervision"]))
         let forbidden = modules(in: [.console, .schemas, .connect]).union(["CProtobuf"])
         #expect(reached.isSuperset(of: ["Broker", "Raft", "HTTPServer"]))
-        #expect(forbidden.isSuperset(of: ["WebConsole", "RegistryCore", "Avro"]))
+        #expect(forbidden.isSuperset(of: ["WebConsole", "RegistryCore", "SchemaFormats"]))
         #expect(reached.intersection(forbidden).sorted() == [])
+    }
+
+    @Test
+    func `the simulated modules, the Streams DSL and the test driver do not depend on Platform`() {
+        let reached = modules(reachableFrom: [
+            "MartletStreamsSimulation", "ConnectCore", "RegistryCore", "StreamsDSL",
+            "MartletStreamsTesting",
+        ])
+        #expect(reached.isSuperset(of: ["Broker", "ClientRuntime", "Serialization"]))
+        #expect(reached.isDisjoint(with: ["Platform", "Networking", "CRocksDB"]))
     }
 
     @Test func `only the entry point of the child process creates a console or a registry`() {

@@ -7,7 +7,6 @@ enum Layer: String, Sendable {
     case stateMachines = "StateMachines"
     case io = "IO"
     case client = "Client"
-    case libraries = "Libraries"
     case streams = "Streams"
     case schemas = "Schemas"
     case connect = "Connect"
@@ -32,23 +31,19 @@ enum Layer: String, Sendable {
                 modules: ["Bytes", "Model", "TextFormats", "InternalRecords", "Configuration"])
         case .io: ModuleSet(layers: [.core, .io], modules: ["TextFormats"])
         case .client: ModuleSet(layers: [.core, .formats, .client])
-        case .libraries: ModuleSet(layers: [.core, .formats, .client, .libraries])
-        case .streams: ModuleSet(layers: [.core, .formats, .client, .libraries, .streams])
-        case .schemas: ModuleSet(layers: [.core, .formats, .io, .client, .libraries, .schemas])
+        case .streams: ModuleSet(layers: [.core, .formats, .client, .streams])
+        case .schemas: ModuleSet(layers: [.core, .formats, .io, .client, .schemas])
         case .connect:
-            ModuleSet(layers: [.core, .formats, .io, .client, .libraries, .schemas, .connect])
+            ModuleSet(layers: [.core, .formats, .io, .client, .schemas, .connect])
         case .console:
             ModuleSet(
-                layers: [.core, .formats, .io, .client, .libraries, .schemas, .console],
+                layers: [.core, .formats, .io, .client, .schemas, .console],
                 modules: ["Balancing"])
         case .server: ModuleSet(layers: [.core, .formats, .stateMachines, .io, .server])
         case .tools:
             ModuleSet(
                 layers: [.core, .formats, .io, .client, .schemas, .console, .tools],
-                modules: [
-                    "Metadata", "Balancing", "ProducerState", "ClientSetup", "ConnectRuntime",
-                    "ConnectPlugins", "ConnectMirror",
-                ])
+                modules: ["Metadata", "Balancing", "ProducerState"])
         case .simulation:
             ModuleSet(
                 layers: [.core, .formats, .stateMachines, .io, .client, .simulation],
@@ -87,22 +82,21 @@ enum ModuleLayers {
     private static let additionalImports: [String: ModuleSet] = [
         "ClientMetrics": ModuleSet(modules: ["Compression", "Patterns"]),
         "ProducerState": ModuleSet(modules: ["Records"]),
-        "Security": ModuleSet(modules: ["Cryptography", "SASL"]),
-        "Diagnostics": ModuleSet(modules: ["Coordination"]),
         "LogStorage": ModuleSet(modules: ["Records", "Compression", "ProducerState"]),
-        "HTTPAccess": ModuleSet(modules: ["Telemetry"]),
-        "ChildSupervision": ModuleSet(modules: ["ClusterHistory", "Telemetry"]),
-        "ToolKit": ModuleSet(modules: ["ConnectAPI", "ConnectTime"]),
-        "ConnectTools": ModuleSet(modules: ["ConnectCore"]),
+        "HTTP": ModuleSet(modules: ["Telemetry"]),
+        "ChildSupervision": ModuleSet(modules: ["Telemetry"]),
+        "ObjectStore": ModuleSet(modules: ["Cryptography"]),
+        "Tools": ModuleSet(layers: [.connect]),
         "martlet": ModuleSet(
             layers: [.tools],
             modules: [
-                "RegistryServer",
-                "TextFormats", "Configuration", "Telemetry", "ClientSetup", "ServerCore", "Broker",
-                "ClusterHistory", "HTTPRouting", "HTTPServer", "WebConsole", "ChildSupervision",
+                "TextFormats", "Configuration", "Telemetry", "HTTP", "HTTPServer",
+                "ChildSupervision",
+                "ServerCore", "Broker", "ClientSetup", "RegistryServer", "WebConsole",
             ]),
-        "RegistrySimulation": ModuleSet(modules: ["RegistryCore", "RegistryService"]),
-        "simulate": ModuleSet(layers: [.simulation]),
+        "simulate": ModuleSet(
+            layers: [.formats, .simulation],
+            modules: ["HTTP", "ClientCore", "ClientRuntime", "RegistryCore"]),
         "MartletStreamsSimulation": ModuleSet(layers: [.simulation]),
     ]
 
@@ -113,28 +107,33 @@ enum ModuleLayers {
         "Platform": ModuleSet(
             layers: [.console, .tools, .executables],
             modules: [
-                "RegistryServer",
-                "ConnectRuntime", "MartletConnect", "ConnectTime", "ConnectFiles", "ConnectHTTP",
-                "ConnectS3", "RegistryClient",
+                "RegistryServer", "RegistryClient",
+                "ConnectWorker", "MartletConnect", "ConnectorKit", "ConnectFiles",
+                "ObjectStore", "TimeFormats",
                 "SQLClient", "Networking", "HTTPClient", "HTTPServer", "IdentityProviders",
                 "ClientSetup", "MartletStreams", "ChildSupervision",
             ]),
         "Networking": ModuleSet(
             layers: [.tools],
             modules: [
-                "RegistryServer", "HTTPClient", "HTTPServer", "ClientSetup", "ConnectRuntime",
+                "RegistryServer", "HTTPClient", "HTTPServer", "ClientSetup", "ConnectWorker",
                 "martlet", "ChildSupervision",
             ]),
         "HTTPClient": ModuleSet(
             layers: [.tools],
             modules: [
                 "WebConsole",
-                "ConnectRuntime", "ConnectHTTP", "RegistryClient", "IdentityProviders",
+                "ConnectWorker", "ConnectorKit", "RegistryClient", "IdentityProviders",
                 "RegistryServer", "ClientSetup", "martlet",
             ]),
         "IdentityProviders": ModuleSet(layers: [.tools], modules: ["ClientSetup", "martlet"]),
         // It contains the broker, which no other library may depend on.
         "MartletStreamsSimulation": ModuleSet(modules: ["simulate"]),
+        // A family of connectors must not import another family. They share code through `ConnectorKit`.
+        "ConnectFiles": ModuleSet(modules: ["MartletConnect"]),
+        "ConnectHTTP": ModuleSet(modules: ["MartletConnect"]),
+        "ConnectDatabase": ModuleSet(modules: ["MartletConnect"]),
+        "ConnectMirror": ModuleSet(modules: ["MartletConnect", "Tools"]),
 
         "CCRC": ModuleSet(modules: ["Bytes"]),
         "CZlib": ModuleSet(modules: ["Compression"]),
@@ -148,23 +147,23 @@ enum ModuleLayers {
         "CKerberos": ModuleSet(modules: ["IdentityProviders"]),
         "COpenSSL": ModuleSet(modules: ["Cryptography"]),
         "CPlatform": ModuleSet(modules: ["Platform", "Networking"]),
-        "CRocksDB": ModuleSet(modules: ["StreamsRocksDB"]),
+        "CRocksDB": ModuleSet(modules: ["MartletStreams"]),
         // No other module may link RocksDB, so that the server and the test driver run without it.
-        "StreamsRocksDB": ModuleSet(modules: ["MartletStreams"]),
-        "CProtobuf": ModuleSet(modules: ["Protobuf"]),
+        "MartletStreams": ModuleSet(),
+        "CProtobuf": ModuleSet(modules: ["SchemaFormats"]),
         "CSQL": ModuleSet(modules: ["SQLClient"]),
         "CTLS": ModuleSet(modules: ["Networking"]),
 
         "Synchronization": ModuleSet(modules: [
-            "RegistryCore", "RegistryService", "RegistryServer",
+            "RegistryCore", "RegistryServer",
             "SQLClient", "NodeTools",
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
-            "LogManager", "RequestPipeline", "Replicas", "Broker", "Client", "ToolIO",
+            "LogManager", "RequestPipeline", "Replicas", "Broker", "ClientRuntime", "ToolKit",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",
             "ChildSupervision", "IdentityProviders", "MartletClient", "ConnectAPI",
-            "ConnectRuntime", "ConnectFiles",
+            "ConnectWorker", "ConnectFiles",
             "StreamsRuntime", "MartletStreams", "RegistryClient",
-            "Diagnostics", "WebConsole", "HTTPAccess",
+            "Diagnostics", "WebConsole", "HTTP",
         ]),
         "Glibc": ModuleSet(modules: [
             "SQLClient", "Bytes", "Platform", "Networking", "wire-generator", "asset-generator",
@@ -185,21 +184,20 @@ enum ModuleLayers {
     static let synchronousModules = ModuleSet(
         layers: [.core, .formats, .stateMachines, .io, .server],
         modules: [
-            "ClientCore", "StreamsState", "StreamsCore", "StreamsRuntime", "StreamsDSL",
-            "ConnectCore",
-            "ConnectHerder", "CompactedTopics", "RegistryCore", "RegistryService",
+            "ClientCore", "StreamsCore", "StreamsRuntime", "StreamsDSL",
+            "ConnectCore", "RegistryCore",
         ])
 
-    /// The modules that may use `unsafe`.
+    /// The modules that may use `unsafe`. An entry `Module/Folder` applies to one folder of a module.
     static let unsafeModules: Set<String> = [
-        "Protobuf",
+        "SchemaFormats/Protobuf",
         "Bytes", "Compression", "Patterns", "Cryptography", "Platform", "Networking", "HTTPClient",
-        "HTTPServer", "IdentityProviders", "SQLClient", "StreamsRocksDB",
+        "HTTPServer", "IdentityProviders", "SQLClient", "MartletStreams/RocksDB",
     ]
 
     /// The modules that may bypass `Sendable` checks. `LoopBound` in `Ports` relies on confinement to one event loop,
     /// and the simulator runs on one thread.
     static let uncheckedSendableModules = unsafeModules.union([
-        "Ports", "SimulatedIO", "Simulation", "MartletStreamsSimulation", "RegistrySimulation",
+        "Ports", "SimulatedIO", "Simulation", "MartletStreamsSimulation", "simulate/Registry",
     ])
 }

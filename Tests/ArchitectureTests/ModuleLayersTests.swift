@@ -68,7 +68,8 @@ struct ModuleLayersTests {
         #expect(found.subtracting(known).isEmpty)
     }
 
-    @Test func `each target in the manifest depends on exactly the modules that it imports`() throws
+    @Test func `each target depends on every module that it imports, and lists no unused module`()
+        throws
     {
         let files = tree.files.filter { $0.isSwift && !$0.module.isEmpty }
         for message in try manifest().mismatches(with: files) { Issue.record("\(message)") }
@@ -76,7 +77,7 @@ struct ModuleLayersTests {
 
     /// The declaration order in `Package.swift` defines the allowed dependencies between modules of the same layer.
     @Test func `a module depends only on modules that the manifest declares before it`() throws {
-        var declared: Set<String> = ["TestSupport"]
+        var declared: Set<String> = []
         for target in try manifest().targets {
             let later = target.dependencies.subtracting(declared).sorted()
             #expect(later.isEmpty, "\(target.name) must not depend on \(later)")
@@ -99,9 +100,12 @@ struct ModuleLayersCheckTests {
         ("StateMachines/Raft", "IO/LogStorage"), ("StateMachines/Raft", "Synchronization"),
         ("Formats/Wire", "Core/Ports"), ("Formats/Wire", "CZlib"), ("Core/Model", "Formats/Wire"),
         ("IO/LogStorage", "IO/Platform"), ("Server/Broker", "IO/Networking"),
-        ("Server/Replicas", "Glibc"), ("Server/Broker", "Client/Client"),
-        ("Client/Client", "IO/Platform"), ("Client/Client", "Server/ServerCore"),
+        ("Server/Replicas", "Glibc"), ("Server/Broker", "Client/ClientRuntime"),
+        ("Client/ClientRuntime", "IO/Platform"), ("Client/ClientRuntime", "Server/ServerCore"),
         ("Simulation/Simulation", "IO/Platform"), ("Tools/NodeTools", "Server/Broker"),
+        ("Tools/ToolKit", "Connect/ConnectFormats"), ("IO/ObjectStore", "Connect/ConnectAPI"),
+        ("Connect/ConnectFiles", "Connect/ConnectHTTP"),
+        ("Connect/ConnectDatabase", "Connect/ConnectFiles"),
         ("Tools/ToolKit", "Foundation"), ("Executables/martlet", "Simulation/Simulation"),
     ])
     func `an import that breaks the layering is rejected`(importer: String, imported: String) {
@@ -130,26 +134,26 @@ struct ModuleLayersCheckTests {
     @Test func `missing, unused and undeclared modules in a manifest are reported`() {
         let text = """
             let targets = [
-                .target(name: "A", path: "Sources/System/A"),
-                // module("Removed", in: "Core", uses: []),
+                cModule("A", links: "a"),
+                // module("Removed"),
                 module(
-                    "B", in: "Core",
-                    uses: [
-                        "A",
-                    ]),
-                .executableTarget(name: "c", dependencies: ["A"], exclude: ["B"]),
+                    "B", uses: "A",
+                    for: .speed).excluding("c"),
+                executable("c", uses: "A"),
+                tests("BTests"),
             ]
             """
         let files = [
             SourceTree.File(path: "Sources/Core/B/B.swift", text: "import A\nimport Glibc"),
             SourceTree.File(path: "Sources/Executables/c/main.swift", text: "import B"),
+            SourceTree.File(path: "Tests/Core/BTests/T.swift", text: "import A\nimport B"),
             SourceTree.File(path: "Sources/Core/D/D.swift", text: ""),
         ]
         #expect(
             Manifest(SourceTree.File(path: "Package.swift", text: text)).mismatches(with: files)
                 == [
                     "Package.swift does not declare D",
-                    "c imports B, but Package.swift does not list it",
+                    "c imports B, but does not depend on it in Package.swift",
                     "c does not import A, but Package.swift lists it",
                 ])
     }

@@ -9,7 +9,7 @@ struct SizeTests {
 
     /// Files that are exempt from the length limit because they are lookup tables. Each states that in its header.
     private static let tables: Set<String> = [
-        "Package.swift", "Sources/Core/Model/ErrorCode.swift",
+        "Sources/Core/Model/ErrorCode.swift"
     ]
 
     @Test func `no Swift file exceeds 500 lines`() {

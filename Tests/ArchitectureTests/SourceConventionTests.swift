@@ -48,12 +48,13 @@ struct SourceConventionTests {
             of: tasks + ["Task.detached", "Task.sleep", " async ", "await ", "DispatchQueue"],
             in: tree.sources.filter {
                 ModuleLayers.synchronousModules.contains(Module(name: $0.module, layer: $0.layer))
+                    || $0.belongs(to: ["ClientRuntime/CompactedTopics"])
             },
             "server modules must use event loops")
     }
 
     @Test func `libraries with generic record paths have no package imports`() {
-        let modules = ["MartletClient", "StreamsState", "StreamsCore", "StreamsDSL"]
+        let modules = ["MartletClient", "StreamsCore", "StreamsDSL"]
         expectNone(
             of: ["package import "], in: tree.sources.filter { modules.contains($0.module) },
             "this prevents specialization for the application's types (decision 0112)")
@@ -69,12 +70,12 @@ struct SourceConventionTests {
         expectNone(
             of: ["unsafe "], in: tree.sources, "this module must not use unsafe code",
             except: {
-                ModuleLayers.unsafeModules.contains($0.module) || $0.module == "wire-generator"
+                $0.belongs(to: ModuleLayers.unsafeModules) || $0.module == "wire-generator"
             })
         expectNone(
             of: ["@unchecked Sendable", "nonisolated(unsafe)"], in: tree.sources,
             "this module must not bypass Sendable checks",
-            except: { ModuleLayers.uncheckedSendableModules.contains($0.module) })
+            except: { $0.belongs(to: ModuleLayers.uncheckedSendableModules) })
         for file in tree.sources {
             let isUnchecked =
                 file.text.containsBytes(of: "@unchecked Sendable")

@@ -34,6 +34,12 @@ struct SourceTree: Sendable {
         var isSwift: Bool { path.hasSuffix(".swift") }
         var isTest: Bool { path.hasPrefix("Tests/") }
 
+        /// Returns true if `parts` contains the file's module, or its folder in the form `Module/Folder`.
+        func belongs(to parts: Set<String>) -> Bool {
+            parts.contains(module)
+                || parts.contains(folders.dropFirst(2).prefix(2).joined(separator: "/"))
+        }
+
         /// Returns the lines that contain `word`, numbered from 1.
         func lines(with word: String) -> [(number: Int, line: Substring)] {
             text.indicesOfLines(containing: word).map { ($0 + 1, lines[$0]) }

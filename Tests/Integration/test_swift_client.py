@@ -93,7 +93,7 @@ class ExamplePackage(unittest.TestCase):
                 for part in path.split(os.sep)
                 if part.endswith(".build")
             }
-            self.assertLessEqual({"MartletClient", "ClientCore", "Model", "Client"}, compiled)
+            self.assertLessEqual({"MartletClient", "ClientCore", "Model", "ClientRuntime"}, compiled)
             for layer in "Server", "StateMachines", "Tools", "Simulation":
                 self.assertEqual(compiled & set(os.listdir(os.path.join(ROOT, "Sources", layer))), set())
             self.assertNotIn("LogStorage", compiled)

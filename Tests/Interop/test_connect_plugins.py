@@ -1,7 +1,7 @@
 """Runs records through the converters, transforms and predicates of Kafka Connect and of Martlet, and compares them.
 
 MARTLET_CONNECT_SEEDS=FIRST:END selects the random cases. MARTLET_CONNECT_RECORD=1 also replaces the recorded cases,
-which ConnectPluginTests replays without Kafka. MARTLET_SWIFT_TEST replaces the command that runs the Swift side.
+which ConnectFormatsTests replays without Kafka. MARTLET_SWIFT_TEST replaces the command that runs the Swift side.
 """
 
 import collections

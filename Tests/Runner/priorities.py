@@ -46,7 +46,7 @@ COMPONENTS = {
         ),
     ),
     "examples": Component(
-        ("docs/examples", "Sources/Client", "Sources/Libraries", "Sources/Streams"),
+        ("docs/examples", "Sources/Client", "Sources/Streams"),
         ("test_examples", "test_streams_examples", "test_swift_client"),
     ),
     "monitoring": Component(

@@ -24,7 +24,7 @@ SEEDS = ("1-10", "5-6 --restores", "11 --restores", "1-2 --wiped", "2-4 --balanc
 # Further samples of the same kinds of seed. A time budget may defer them.
 DEFERRABLE_SEEDS = ("regressions", "11-20", "21-30")
 # The Swift tests that simulate whole clusters. They take most of the time of the Swift tests.
-SIMULATING_TESTS = r"^(Simulation|StreamsRuntime|ConnectHerder|Registry)Tests\."
+SIMULATING_TESTS = r"^(Simulation|StreamsRuntime|ConnectCore|Registry)Tests\."
 # Matches Swift's fatal error message, and exits caused by SIGILL, SIGTRAP, SIGABRT or SIGSEGV.
 CRASH = re.compile(r"Fatal error|exited -(?:4|5|6|11)\b")
 # More failures than this are not caused by timing, so the runner does not spend time on rerunning them.

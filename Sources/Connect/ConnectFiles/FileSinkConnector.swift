@@ -1,6 +1,7 @@
 internal import Bytes
 internal import ConnectAPI
 internal import ConnectFormats
+internal import ConnectorKit
 internal import Platform
 internal import Ports
 private import Synchronization

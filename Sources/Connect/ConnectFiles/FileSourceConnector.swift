@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ConnectAPI
+internal import ConnectorKit
 internal import Ports
 
 /// The connector that follows a text file and produces one record per line.

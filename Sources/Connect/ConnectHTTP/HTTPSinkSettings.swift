@@ -1,5 +1,6 @@
 internal import ConnectAPI
 internal import ConnectFormats
+internal import ConnectorKit
 
 /// The settings of the HTTP sink. Their names are those of Confluent's connector.
 enum HTTPSinkSettings {

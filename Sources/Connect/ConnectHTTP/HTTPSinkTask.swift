@@ -1,8 +1,10 @@
 internal import Bytes
 internal import ConnectAPI
 internal import ConnectFormats
+internal import ConnectorKit
 internal import HTTP
 internal import Ports
+internal import TimeFormats
 
 /// The task of the HTTP sink. It buffers nothing between calls, so every consumed offset is safe to commit.
 final class HTTPSinkTask: SinkTask {

@@ -1,6 +1,7 @@
 import ConnectAPI
 import ConnectFormats
 import Testing
+import TimeFormats
 
 @Suite struct DataModelTests {
     @Test(

@@ -1,5 +1,5 @@
 internal import ConnectAPI
-internal import ConnectHTTP
+internal import ConnectorKit
 
 /// The task of the S3 sink. It has one `PartitionWriter` per Kafka partition, and limits their total memory.
 final class S3SinkTask: SinkTask {
@@ -7,7 +7,7 @@ final class S3SinkTask: SinkTask {
     private static let recordsPerMemoryCheck = 32
 
     private let context: any SinkTaskContext
-    private let client: S3Client
+    private let client: SinkBucket
     private let layout: ObjectLayout
     private let policy: RotationPolicy
     private let ignoresTombstones: Bool
@@ -18,7 +18,7 @@ final class S3SinkTask: SinkTask {
 
     init(_ config: Config, context: any SinkTaskContext) throws(ConnectError) {
         self.context = context
-        client = S3Client(config, context: context)
+        client = SinkBucket(config, context: context)
         layout = ObjectLayout(config)
         partitioner = try Partitioner(config)
         policy = RotationPolicy(config, partitioner: partitioner)

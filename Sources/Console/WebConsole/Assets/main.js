@@ -1,4 +1,4 @@
-// The entry point of the console. ConsoleAssets.md explains how the modules fit together.
+// The entry point of the console. WebConsole.md explains how the modules fit together.
 
 import { mount } from './core/view.js';
 import { shell } from './shell/shell.js';

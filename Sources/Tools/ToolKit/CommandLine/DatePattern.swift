@@ -1,6 +1,5 @@
-internal import ConnectAPI
-internal import ConnectFormats
 package import Model
+internal import TimeFormats
 
 /// The value of `--date-format`, in the pattern syntax of Java's `SimpleDateFormat`. It formats times in UTC.
 package struct DatePattern: Sendable {

@@ -1,7 +1,8 @@
 internal import ConnectAPI
-internal import ConnectFiles
 internal import ConnectFormats
+internal import ConnectorKit
 internal import SQLClient
+internal import TimeFormats
 
 /// The settings that the source and the sink share.
 struct DatabaseSettings {

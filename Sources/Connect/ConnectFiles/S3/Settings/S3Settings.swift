@@ -1,8 +1,9 @@
 internal import ConnectAPI
 internal import ConnectFormats
-internal import ConnectHTTP
+internal import ConnectorKit
 internal import SchemaFormats
 internal import TextFormats
+internal import TimeFormats
 
 /// The settings of the S3 sink. Their names are those of Confluent's connector, except for `s3.buffer.bytes.max`.
 enum S3Settings {
@@ -129,7 +130,7 @@ enum S3Settings {
     static let pathFormat = ConfigKey.string(
         "path.format", default: "",
         "The Joda-Time pattern of a directory, for TimeBasedPartitioner."
-    ).map { pattern throws(InvalidValue) in try DateFormat(pattern, dialect: .joda) }
+    ).map { pattern throws(InvalidValue) in try DateFormat(setting: pattern, dialect: .joda) }
     static let locale = ConfigKey.string(
         "locale", default: "", "The language of names in path.format. Only English is supported.")
     static let timeZone = ConfigKey.string(

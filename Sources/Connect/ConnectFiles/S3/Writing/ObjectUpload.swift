@@ -13,7 +13,7 @@ final class ObjectUpload {
     private static let overhead = 1 << 10
 
     let key: String
-    private let client: S3Client
+    private let client: SinkBucket
     /// The compressor. It is nil without compression, and after the stream has ended.
     private var gzip: GzipStream?
     private var uncompressed: [UInt8] = []
@@ -25,7 +25,7 @@ final class ObjectUpload {
     private var partTags: [String] = []
 
     /// - Parameter gzipLevel: nil for no compression.
-    init(key: String, gzipLevel: Int32?, container: AvroContainerWriter?, client: S3Client)
+    init(key: String, gzipLevel: Int32?, container: AvroContainerWriter?, client: SinkBucket)
         throws(ConnectError)
     {
         self.key = key

@@ -35,7 +35,7 @@ final class PartitionWriter {
 
     private let partition: SinkPartition
     private let context: any SinkTaskContext
-    private let client: S3Client
+    private let client: SinkBucket
     private let layout: ObjectLayout
     private let policy: RotationPolicy
     private var journal: RotationJournal?
@@ -47,7 +47,8 @@ final class PartitionWriter {
 
     /// Creates a writer. It reads the journal if the policy needs one.
     init(
-        _ partition: SinkPartition, layout: ObjectLayout, policy: RotationPolicy, client: S3Client,
+        _ partition: SinkPartition, layout: ObjectLayout, policy: RotationPolicy,
+        client: SinkBucket,
         context: any SinkTaskContext
     ) throws(ConnectError) {
         (self.partition, self.layout, self.policy, self.client, self.context) = (

@@ -1,5 +1,6 @@
 internal import ConnectAPI
 internal import ConnectFormats
+internal import TimeFormats
 
 /// The rule that selects a record's directory below its topic, such as `partition=0` or `year=2026/month=01`.
 struct Partitioner {
@@ -41,7 +42,7 @@ struct Partitioner {
         {
             do {
                 return .time(
-                    try DateFormat(units.joined(separator: delimiter), dialect: .joda),
+                    try DateFormat(setting: units.joined(separator: delimiter), dialect: .joda),
                     duration: duration)
             } catch {
                 throw ConnectError(

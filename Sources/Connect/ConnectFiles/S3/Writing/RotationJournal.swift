@@ -18,11 +18,11 @@ struct RotationJournal {
     private static let entriesMax = 500
 
     private let key: String
-    private let client: S3Client
+    private let client: SinkBucket
     private var entries: [Entry] = []
 
     /// Reads the journal, which need not exist.
-    init(key: String, client: S3Client) throws(ConnectError) {
+    init(key: String, client: SinkBucket) throws(ConnectError) {
         self.key = key
         self.client = client
         for line in try client.object(key)?.array.split(separator: UInt8(ascii: "\n")).suffix(

@@ -1,5 +1,6 @@
 internal import ConnectAPI
 internal import ConnectFormats
+internal import TimeFormats
 
 /// The settings that determine when a batch ends. Times are in milliseconds.
 struct RotationPolicy {

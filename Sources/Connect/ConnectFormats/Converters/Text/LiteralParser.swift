@@ -1,5 +1,6 @@
 internal import Bytes
 public import ConnectAPI
+internal import TimeFormats
 
 extension SchemaAndValue {
     /// Infers the type of a text, like Kafka's `Values.parseString`. Text that is not a literal becomes a string.

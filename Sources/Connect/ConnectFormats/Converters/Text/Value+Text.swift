@@ -2,6 +2,7 @@ internal import Bytes
 public import ConnectAPI
 internal import Model
 internal import TextFormats
+internal import TimeFormats
 
 /// The date formats of literals. They use UTC.
 enum LiteralFormat {

@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import TimeFormats
 
 /// The transform that converts between Unix times, formatted text and the logical types for dates and times, in UTC.
 struct TimestampConverter: PartTransformation {
@@ -45,7 +46,8 @@ struct TimestampConverter: PartTransformation {
         .importance(.high)
     private static let format = ConfigKey.string(
         "format", default: "", "The SimpleDateFormat pattern of text that is read or written."
-    ).map { pattern throws(InvalidValue) in pattern.isEmpty ? nil : try DateFormat(pattern) }
+    ).map { pattern throws(InvalidValue) in pattern.isEmpty ? nil : try DateFormat(setting: pattern)
+    }
     private static let precision = ConfigKey<Precision>.choice(
         "unix.precision", default: .milliseconds,
         "The unit of Unix times that are read or written (KIP-808).")

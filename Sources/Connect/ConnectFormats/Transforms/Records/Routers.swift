@@ -1,5 +1,6 @@
 internal import ConnectAPI
 internal import Patterns
+internal import TimeFormats
 
 /// A pattern for topic names that remembers its results, because a task has few topics and many records.
 struct TopicMatcher {
@@ -81,7 +82,7 @@ final class TimestampRouter: Transformation {
     ).limitedAsTopicTemplate()
     private static let format = ConfigKey.string(
         "timestamp.format", default: "yyyyMMdd", "The SimpleDateFormat pattern of the timestamp."
-    ).map { pattern throws(InvalidValue) in try DateFormat(pattern) }
+    ).map { pattern throws(InvalidValue) in try DateFormat(setting: pattern) }
     static let plugin = Plugin(
         PluginDescriptor(
             transform: "TimestampRouter", "Adds the record's timestamp to its topic.",

@@ -5,6 +5,9 @@ package import Ports
 
 /// A blocking HTTP client for the thread of a connector or a task.
 package struct InterruptibleHTTPClient {
+    /// The advice for a request that received no response.
+    package static let remedy = "Check the URL, the network and the TLS settings."
+
     private let client: CurlHTTPClient
     private let interruption: Interruption
 
@@ -22,20 +25,25 @@ package struct InterruptibleHTTPClient {
     package func perform(_ request: HTTPClientRequest, to server: String) throws(ConnectError)
         -> HTTPClientResponse
     {
-        try interruption.check()
-        let outcome = ConditionMonitor<Result<HTTPClientResponse, ConnectError>?>(nil)
-        client.send(request) { result in
-            let converted = result.mapError { error in
-                ConnectError(
-                    error.isRetriable ? .retriable : .failed,
-                    "The request to \(server) failed: \(error).",
-                    remedy: "Check the URL, the network and the TLS settings.")
-            }
-            outcome.changeAndWakeAll { $0 = converted }
+        let response: HTTPClientResponse?
+        do { response = try performUnlessInterrupted(request) } catch {
+            throw ConnectError(
+                error.isRetriable ? .retriable : .failed,
+                "The request to \(server) failed: \(error).", remedy: Self.remedy)
         }
-        let cancel: @Sendable () -> Void = {
-            outcome.changeAndWakeAll { $0 = $0 ?? .failure(.interrupted) }
+        guard let response else { throw .interrupted }
+        return response
+    }
+
+    /// Performs a request and returns its response. Returns nil as soon as an interruption is requested.
+    package func performUnlessInterrupted(_ request: HTTPClientRequest) throws(HTTPClientError)
+        -> HTTPClientResponse?
+    {
+        guard !interruption.isRequested else { return nil }
+        let outcome = ConditionMonitor<Result<HTTPClientResponse?, HTTPClientError>?>(nil)
+        client.send(request) { result in outcome.changeAndWakeAll { $0 = result.map(Optional.some) }
         }
+        let cancel: @Sendable () -> Void = { outcome.changeAndWakeAll { $0 = $0 ?? .success(nil) } }
         return try interruption.withHandler(cancel, during: { outcome.wait { $0 } }).get()
     }
 

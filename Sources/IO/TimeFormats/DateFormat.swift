@@ -1,4 +1,3 @@
-public import ConnectAPI
 internal import Model
 internal import TextFormats
 
@@ -14,6 +13,11 @@ public struct DateFormat: Sendable {
         fileprivate var letters: String {
             self == .joda ? "GyYxMwdDEeaHkKhmsSZ" : "GyYMLwWdDFEuaHkKhmsSzZX"
         }
+    }
+
+    /// The error for a pattern that cannot be parsed.
+    public struct InvalidPattern: Error {
+        public let reason: String
     }
 
     enum Token {
@@ -34,7 +38,7 @@ public struct DateFormat: Sendable {
     private let dialect: Dialect
     private(set) var tokens: [Token] = []
 
-    public init(_ pattern: String, dialect: Dialect = .simpleDateFormat) throws(InvalidValue) {
+    public init(_ pattern: String, dialect: Dialect = .simpleDateFormat) throws(InvalidPattern) {
         self.pattern = pattern
         self.dialect = dialect
         var isQuoted = false
@@ -50,15 +54,18 @@ public struct DateFormat: Sendable {
                 let width = 1 + rest.prefix { $0 == letter }.count
                 guard dialect.letters.unicodeScalars.contains(letter), letter != "X" || width <= 3
                 else {
-                    throw InvalidValue(
-                        "The date pattern has the unsupported field '\(letter)'. Quote literal text."
+                    throw InvalidPattern(
+                        reason:
+                            "The date pattern has the unsupported field '\(letter)'. Quote literal text."
                     )
                 }
                 rest.removeFirst(width - 1)
                 tokens.append(.field(letter, width: width))
             }
         }
-        guard !isQuoted else { throw InvalidValue("The date pattern has an unterminated quote.") }
+        guard !isQuoted else {
+            throw InvalidPattern(reason: "The date pattern has an unterminated quote.")
+        }
     }
 
     /// Creates a format from a pattern that is part of the program.

@@ -1,13 +1,13 @@
 package import ConnectAPI
 internal import Platform
-internal import Ports
+package import Ports
 
 /// The path in a connector's setting `file`, which must lead into a directory that the worker allows.
 package struct ConfinedPath {
     private static let setting = "file.connector.directories"
 
     /// The path as configured. It identifies the source partition.
-    let text: String
+    package let text: String
     private let directories: [String]
     private let fileSystem = LinuxFileSystem()
 
@@ -21,13 +21,13 @@ package struct ConfinedPath {
     }
 
     /// The result of validating the setting.
-    var problems: [ConfigProblem] {
+    package var problems: [ConfigProblem] {
         do { _ = try resolved() } catch { return [ConfigProblem("file", error.description)] }
         return []
     }
 
     /// Opens the file. Returns nil if it does not exist and `mode` does not create it.
-    func open(_ mode: OpenMode) throws(ConnectError) -> (any File)? {
+    package func open(_ mode: OpenMode) throws(ConnectError) -> (any File)? {
         let path = try resolved()
         do { return try fileSystem.open(path, mode) } catch {
             guard error.kind == .notFound, mode == .read else { throw ConnectError(error) }
@@ -63,7 +63,7 @@ package struct ConfinedPath {
 }
 
 extension ConnectError {
-    init(_ error: FileError) {
+    package init(_ error: FileError) {
         self.init(
             .failed, "A file operation failed: \(error).",
             remedy: "Check the file's permissions and its disk.")

@@ -1,47 +1,39 @@
 internal import Bytes
-internal import ConnectAPI
-internal import ConnectHTTP
 internal import HTTP
 internal import Platform
 internal import Ports
 internal import TextFormats
 
-/// The source of a connector's AWS credentials. It follows the default chain of the AWS SDKs: the connector's settings,
-/// environment variables, a web identity token, the shared credentials file, the container's role and the instance's.
+/// The source of a client's AWS credentials. It follows the default chain of the AWS SDKs: the configuration,
+/// environment variables, a web identity token, the shared credentials file, the container's role and the role of the
+/// EC2 instance.
 struct CredentialsProvider {
     /// How long credentials are reused. AWS publishes new temporary ones at least five minutes before the old expire.
     private static let lifetime = Duration.seconds(120)
-    private static let remedy =
-        "Set aws.access.key.id and aws.secret.access.key, or give the worker an AWS role."
 
-    private let http: InterruptibleHTTPClient
-    private let region: String
-    private let configured: AWSCredentials?
+    private let http: any ObjectStoreEnvironment
+    private let configuration: S3Configuration
     private let environment = HostProcess.environment.filter { !$0.value.isEmpty }
     private var cached: (credentials: AWSCredentials, expiry: Duration)?
 
-    init(_ config: Config, http: InterruptibleHTTPClient) {
+    init(_ configuration: S3Configuration, http: any ObjectStoreEnvironment) {
+        self.configuration = configuration
         self.http = http
-        region = config[S3Settings.region]
-        let key = config[S3Settings.accessKey]
-        configured =
-            key.isEmpty
-            ? nil : AWSCredentials(accessKey: key, secretKey: config[S3Settings.secretKey].value)
     }
 
     /// The credentials that were used last, without a request for new ones.
-    var latest: AWSCredentials? { configured ?? cached?.credentials }
+    var latest: AWSCredentials? { configuration.credentials ?? cached?.credentials }
 
     /// - Parameter now: the time of a monotonic clock.
-    mutating func credentials(at now: Duration) throws(ConnectError) -> AWSCredentials {
-        if let configured { return configured }
+    mutating func credentials(at now: Duration) throws(ObjectStoreError) -> AWSCredentials {
+        if let configured = configuration.credentials { return configured }
         if let cached, now < cached.expiry { return cached.credentials }
         let credentials = try load()
         cached = (credentials, now + Self.lifetime)
         return credentials
     }
 
-    private func load() throws(ConnectError) -> AWSCredentials {
+    private func load() throws(ObjectStoreError) -> AWSCredentials {
         if let credentials = Self.read(
             environment, "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN")
         {
@@ -73,43 +65,45 @@ struct CredentialsProvider {
     }
 
     /// Returns the settings of the selected profile in the shared credentials file, which need not exist.
-    private func profile() throws(ConnectError) -> [String: String] {
+    private func profile() throws(ObjectStoreError) -> [String: String] {
         let path =
             environment["AWS_SHARED_CREDENTIALS_FILE"]
             ?? "\(environment["HOME"] ?? "")/.aws/credentials"
         guard LinuxFileSystem().exists(path) else { return [:] }
         let lines = try Self.text(of: path).split(whereSeparator: \.isNewline).map(
-            \.trimmedAsInJava)
+            \.trimmed)
         let section = lines.drop { $0 != "[\(environment["AWS_PROFILE"] ?? "default")]" }
             .dropFirst().prefix { $0.first != "[" }
-        let pairs = section.map { $0.split(separator: "=", maxSplits: 1).map(\.trimmedAsInJava) }
+        let pairs = section.map { $0.split(separator: "=", maxSplits: 1).map(\.trimmed) }
             .filter { $0.count == 2 }
         return Dictionary(pairs.map { ($0[0], $0[1]) }) { _, last in last }
     }
 
-    private func assume(role: String, token: String) throws(ConnectError) -> AWSCredentials {
-        let session = environment["AWS_ROLE_SESSION_NAME"] ?? "martlet-connect"
+    private func assume(role: String, token: String) throws(ObjectStoreError) -> AWSCredentials {
+        let session = environment["AWS_ROLE_SESSION_NAME"] ?? configuration.roleSessionName
         let form =
             "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=\(PercentEncoding.encode(role))"
             + "&RoleSessionName=\(PercentEncoding.encode(session))&WebIdentityToken=\(PercentEncoding.encode(token))"
         let request = HTTPClientRequest(
             method: "POST",
-            url: environment["AWS_ENDPOINT_URL_STS"] ?? awsEndpoint(service: "sts", region: region),
+            url: environment["AWS_ENDPOINT_URL_STS"]
+                ?? awsEndpoint(service: "sts", region: configuration.region),
             headers: [HTTPHeaderField("Content-Type", "application/x-www-form-urlencoded")],
             body: SharedBytes(utf8: form))
         let response = try fetch(request, from: "AWS STS")
         guard let key = response.element("AccessKeyId"),
             let secret = response.element("SecretAccessKey")
         else {
-            throw ConnectError(
-                .retriable, "The response of AWS STS has no credentials.", remedy: Self.remedy)
+            throw ObjectStoreError(
+                .missingCredentials, "The response of AWS STS has no credentials.",
+                isRetriable: true)
         }
         return AWSCredentials(
             accessKey: key, secretKey: secret, sessionToken: response.element("SessionToken"))
     }
 
     /// Uses version 2 of the instance metadata service.
-    private func instanceCredentials() throws(ConnectError) -> AWSCredentials {
+    private func instanceCredentials() throws(ObjectStoreError) -> AWSCredentials {
         let base = environment["AWS_EC2_METADATA_SERVICE_ENDPOINT"] ?? "http://169.254.169.254"
         let server = "the EC2 metadata service (the last source of AWS credentials)"
         let latest = base + (base.hasSuffix("/") ? "latest" : "/latest")
@@ -121,11 +115,11 @@ struct CredentialsProvider {
         var request = HTTPClientRequest(
             url: "\(latest)/meta-data/iam/security-credentials/",
             headers: [HTTPHeaderField("X-aws-ec2-metadata-token", session.body.utf8 ?? "")])
-        request.url += try fetch(request, from: server).body.utf8?.trimmedAsInJava ?? ""
+        request.url += try fetch(request, from: server).body.utf8?.trimmed ?? ""
         return try Self.read(json: fetch(request, from: server))
     }
 
-    private func fetch(_ request: HTTPClientRequest, from server: String) throws(ConnectError)
+    private func fetch(_ request: HTTPClientRequest, from server: String) throws(ObjectStoreError)
         -> HTTPClientResponse
     {
         var request = request
@@ -134,20 +128,22 @@ struct CredentialsProvider {
         )
         let response: HTTPClientResponse
         do { response = try http.perform(request, to: server) } catch {
-            throw ConnectError(error.kind, error.message, remedy: Self.remedy)
+            guard error.cause != .cancelled else { throw error }
+            throw ObjectStoreError(
+                .missingCredentials, error.message, isRetriable: error.isRetriable)
         }
         guard response.isSuccess else {
-            throw ConnectError(
-                response.status >= 500 || response.status == 429 ? .retriable : .failed,
-                "The request to \(server) returned HTTP \(response.status).", remedy: Self.remedy)
+            throw ObjectStoreError(
+                .missingCredentials, "The request to \(server) returned HTTP \(response.status).",
+                isRetriable: response.status >= 500 || response.status == 429)
         }
         return response
     }
 
-    private static func text(of path: String) throws(ConnectError) -> String {
-        do { return try LinuxFileSystem().text(of: path).trimmedAsInJava } catch {
-            throw ConnectError(
-                .failed, "The AWS credentials cannot be read: \(error).", remedy: remedy)
+    private static func text(of path: String) throws(ObjectStoreError) -> String {
+        do { return try LinuxFileSystem().text(of: path).trimmed } catch {
+            throw ObjectStoreError(
+                .missingCredentials, "The AWS credentials cannot be read: \(error).")
         }
     }
 
@@ -158,20 +154,22 @@ struct CredentialsProvider {
         return AWSCredentials(accessKey: key, secretKey: secret, sessionToken: values[token])
     }
 
-    private static func read(json response: HTTPClientResponse) throws(ConnectError)
+    private static func read(json response: HTTPClientResponse) throws(ObjectStoreError)
         -> AWSCredentials
     {
         let json: JSONValue
         do { json = try JSONValue(parsing: response.body.utf8 ?? "") } catch {
-            throw ConnectError(
-                .retriable, "The response for the AWS role is \(error).", remedy: remedy)
+            throw ObjectStoreError(
+                .missingCredentials, "The response for the AWS role is \(error).", isRetriable: true
+            )
         }
         guard
             let key = json["AccessKeyId"]?.string,
             let secret = json["SecretAccessKey"]?.string
         else {
-            throw ConnectError(
-                .retriable, "The response for the AWS role has no credentials.", remedy: remedy)
+            throw ObjectStoreError(
+                .missingCredentials, "The response for the AWS role has no credentials.",
+                isRetriable: true)
         }
         return AWSCredentials(
             accessKey: key, secretKey: secret, sessionToken: json["Token"]?.string)
@@ -181,4 +179,11 @@ struct CredentialsProvider {
 /// Returns the URL of an AWS service in a region.
 func awsEndpoint(service: String, region: String) -> String {
     "https://\(service).\(region).amazonaws.com\(region.hasPrefix("cn-") ? ".cn" : "")"
+}
+
+extension StringProtocol {
+    /// The text without leading and trailing whitespace.
+    fileprivate var trimmed: String {
+        String(drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed())
+    }
 }

@@ -1,20 +1,25 @@
 internal import Bytes
-internal import ConnectFormats
 internal import Cryptography
+internal import Model
 internal import Ports
+internal import TextFormats
 
 /// The AWS credentials that sign requests.
-struct AWSCredentials {
+package struct AWSCredentials: Sendable {
     let accessKey: String
     let secretKey: String
     /// The token of temporary credentials.
-    var sessionToken: String?
+    let sessionToken: String?
+
+    package init(accessKey: String, secretKey: String, sessionToken: String? = nil) {
+        self.accessKey = accessKey
+        self.secretKey = secretKey
+        self.sessionToken = sessionToken
+    }
 }
 
 /// AWS Signature Version 4 for S3, with the signature in the Authorization header.
 struct RequestSigner {
-    private static let timeFormat = DateFormat(constant: "yyyyMMdd'T'HHmmss'Z'")
-
     let region: String
     /// The value of the Host header.
     let host: String
@@ -24,12 +29,12 @@ struct RequestSigner {
     /// - Parameters:
     ///   - path: the percent-encoded path.
     ///   - query: the percent-encoded query, sorted by name, with `=` after every name.
-    ///   - now: the milliseconds since the Unix epoch.
     func sign(
         _ request: inout HTTPClientRequest, path: String, query: String,
-        credentials: AWSCredentials, now: Int64
+        credentials: AWSCredentials, now: Timestamp
     ) throws(CryptographyError) {
-        let time = Self.timeFormat.format(now)
+        // The signature needs ISO 8601 without separators and milliseconds, such as 20130524T000000Z.
+        let time = String(now.iso8601.prefix { $0 != "." }.filter { $0 != "-" && $0 != ":" }) + "Z"
         let bodyHash = Self.hex(try SHA256.hash(request.body ?? .empty))
         request.headers += [
             HTTPHeaderField("host", host), HTTPHeaderField("x-amz-content-sha256", bodyHash),

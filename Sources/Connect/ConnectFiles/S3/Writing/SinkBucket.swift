@@ -1,0 +1,125 @@
+internal import Bytes
+internal import ConnectAPI
+internal import ConnectorKit
+internal import Model
+internal import ObjectStore
+internal import Ports
+
+/// The bucket of an S3 sink task. It wraps an `S3Client`, enforces the deadline of each `put`, and converts errors.
+final class SinkBucket {
+    private let context: any PluginContext
+    private let client: S3Client
+    /// The uptime after which requests throw `PutRetrier.deadlineReached`, unless no request has succeeded yet.
+    private var deadline = Duration.zero
+    /// Whether a request has succeeded since `beginPut`.
+    private(set) var hasProgressed = false
+
+    init(_ config: Config, context: any PluginContext) {
+        var store = S3Configuration(
+            bucket: config[S3Settings.bucket], region: config[S3Settings.region])
+        if !config[S3Settings.endpoint].isEmpty { store.endpoint = config[S3Settings.endpoint] }
+        if !config[S3Settings.accessKey].isEmpty {
+            store.credentials = AWSCredentials(
+                accessKey: config[S3Settings.accessKey],
+                secretKey: config[S3Settings.secretKey].value)
+        }
+        store.usesPathStyle = config[S3Settings.usesPathStyle]
+        store.roleSessionName = "martlet-connect"
+        store.encryption = config[S3Settings.encryption]
+        store.kmsKey = config[S3Settings.kmsKey]
+        store.acl = config[S3Settings.acl]
+        self.context = context
+        let http = InterruptibleHTTPClient(interruption: context.interruption)
+        client = S3Client(store, environment: TaskEnvironment(context: context, http: http))
+    }
+
+    /// Limits the time of the requests that follow. At least one request is sent.
+    func beginPut(until deadline: Duration) { (self.deadline, hasProgressed) = (deadline, false) }
+
+    func checkAccess() throws(ConnectError) {
+        do { try client.checkAccess() } catch { throw ConnectError(error) }
+    }
+
+    func object(_ key: String) throws(ConnectError) -> SharedBytes? {
+        try performBeforeDeadline { () throws(ObjectStoreError) in try client.object(key) }
+    }
+
+    func putObject(_ key: String, _ body: SharedBytes) throws(ConnectError) {
+        try performBeforeDeadline { () throws(ObjectStoreError) in try client.putObject(key, body) }
+    }
+
+    func createUpload(_ key: String) throws(ConnectError) -> String {
+        try performBeforeDeadline { () throws(ObjectStoreError) in try client.createUpload(key) }
+    }
+
+    func uploadPart(_ key: String, upload: String, number: Int, _ body: SharedBytes)
+        throws(ConnectError) -> String
+    {
+        try performBeforeDeadline { () throws(ObjectStoreError) in
+            try client.uploadPart(key, upload: upload, number: number, body)
+        }
+    }
+
+    func completeUpload(_ key: String, upload: String, tags: [String]) throws(ConnectError) {
+        try performBeforeDeadline { () throws(ObjectStoreError) in
+            try client.completeUpload(key, upload: upload, tags: tags)
+        }
+    }
+
+    func abortUpload(_ key: String, upload: String) throws(ConnectError) {
+        do { try client.abortUpload(key, upload: upload) } catch { throw ConnectError(error) }
+    }
+
+    private func performBeforeDeadline<Output>(_ request: () throws(ObjectStoreError) -> Output)
+        throws(ConnectError) -> Output
+    {
+        if hasProgressed, context.uptime >= deadline { throw PutRetrier.deadlineReached }
+        do {
+            let output = try request()
+            hasProgressed = true
+            return output
+        } catch { throw ConnectError(error) }
+    }
+}
+
+/// The clocks and the HTTP client of a task, as `S3Client` requires them.
+private struct TaskEnvironment: ObjectStoreEnvironment {
+    let context: any PluginContext
+    let http: InterruptibleHTTPClient
+
+    var uptime: Duration { context.uptime }
+    var currentTime: Timestamp { Timestamp(context.currentTimeMillis) }
+
+    func perform(_ request: HTTPClientRequest, isCancellable: Bool) throws(HTTPClientError)
+        -> HTTPClientResponse?
+    {
+        isCancellable
+            ? try http.performUnlessInterrupted(request) : try http.performDuringShutdown(request)
+    }
+}
+
+extension ConnectError {
+    /// Converts an error of the object store, and adds a remedy that names the connector's settings.
+    fileprivate init(_ error: ObjectStoreError) {
+        let remedy: String? =
+            switch error.cause {
+            case .cancelled, .signing: nil
+            case .network: InterruptibleHTTPClient.remedy
+            case .missingCredentials:
+                "Set aws.access.key.id and aws.secret.access.key, or give the worker an AWS role."
+            case .invalidCredentials: "Check aws.access.key.id and aws.secret.access.key."
+            case .unavailable: "Check the state of the object store."
+            case .incompleteResponse: "Check that store.url refers to an S3 service."
+            case .accessDenied:
+                "Allow s3:PutObject, s3:GetObject, s3:ListBucket and s3:AbortMultipartUpload."
+            case .clockSkew: "Correct the worker's clock."
+            case .noSuchBucket: "Create the bucket, or correct s3.bucket.name."
+            case .noSuchUpload: "Restart the task, which writes the object again."
+            case .rejected: "Check s3.region and store.url."
+            }
+        self =
+            error.cause == .cancelled
+            ? .interrupted
+            : ConnectError(error.isRetriable ? .retriable : .failed, error.message, remedy: remedy)
+    }
+}

@@ -1,0 +1,31 @@
+package import Model
+package import Ports
+
+/// The clocks and the blocking HTTP client that the owner of an `S3Client` provides.
+package protocol ObjectStoreEnvironment {
+    /// The time since an arbitrary start, from a monotonic clock.
+    var uptime: Duration { get }
+    var currentTime: Timestamp { get }
+
+    /// Performs a request and returns its response, whatever the status. Returns nil if the owner has cancelled it.
+    ///
+    /// - Parameter isCancellable: false for a short request that releases a resource while the owner stops.
+    func perform(_ request: HTTPClientRequest, isCancellable: Bool) throws(HTTPClientError)
+        -> HTTPClientResponse?
+}
+
+extension ObjectStoreEnvironment {
+    /// - Parameter server: the name of the server in error messages. A URL may contain secrets.
+    func perform(_ request: HTTPClientRequest, to server: String, isCancellable: Bool = true)
+        throws(ObjectStoreError) -> HTTPClientResponse
+    {
+        let response: HTTPClientResponse?
+        do { response = try perform(request, isCancellable: isCancellable) } catch {
+            throw ObjectStoreError(
+                .network, "The request to \(server) failed: \(error).",
+                isRetriable: error.isRetriable)
+        }
+        guard let response else { throw ObjectStoreError(.cancelled, "The request was cancelled.") }
+        return response
+    }
+}

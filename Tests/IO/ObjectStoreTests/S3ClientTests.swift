@@ -1,0 +1,68 @@
+import Bytes
+import Model
+import Ports
+import Testing
+
+@testable import ObjectStore
+
+@Suite struct S3ClientTests {
+    /// An environment that returns the same response to every request. A nil response is a cancellation.
+    private struct FixedResponse: ObjectStoreEnvironment {
+        let response: HTTPClientResponse?
+        let uptime = Duration.zero
+        let currentTime = Timestamp(0)
+
+        func perform(_ request: HTTPClientRequest, isCancellable: Bool) -> HTTPClientResponse? {
+            response
+        }
+    }
+
+    /// The example credentials of the AWS documentation.
+    private let credentials = AWSCredentials(
+        accessKey: "AKIAIOSFODNN7EXAMPLE", secretKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY")
+
+    private func errorOfPut(receiving response: HTTPClientResponse?) -> ObjectStoreError? {
+        var configuration = S3Configuration(bucket: "bucket", region: "us-east-1")
+        configuration.credentials = credentials
+        let client = S3Client(configuration, environment: FixedResponse(response: response))
+        do { try client.putObject("key", .empty) } catch { return error }
+        return nil
+    }
+
+    @Test func `the signer reproduces the signature of the GET example in the AWS documentation`()
+        throws
+    {
+        var request = HTTPClientRequest(url: "", headers: [HTTPHeaderField("Range", "bytes=0-9")])
+        try RequestSigner(region: "us-east-1", host: "examplebucket.s3.amazonaws.com").sign(
+            &request, path: "/test.txt", query: "", credentials: credentials,
+            now: Timestamp(1_369_353_600_000))
+        let signature = request.headers.last?.value.suffix(64)
+        #expect(signature == "f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41")
+    }
+
+    @Test func `a failed upload reports its cause and whether a retry can succeed`() {
+        let cases:
+            [(status: Int, code: String?, cause: ObjectStoreError.Cause, isRetriable: Bool)] = [
+                (503, "SlowDown", .unavailable, true), (429, nil, .unavailable, true),
+                (200, "InternalError", .unavailable, true), (200, nil, .incompleteResponse, true),
+                (403, "SignatureDoesNotMatch", .invalidCredentials, false),
+                (403, "AccessDenied", .accessDenied, false),
+                (404, "NoSuchBucket", .noSuchBucket, false),
+                (301, "PermanentRedirect", .rejected, false),
+            ]
+        for (status, code, cause, isRetriable) in cases {
+            let body = SharedBytes(utf8: code.map { "<Error><Code>\($0)</Code></Error>" } ?? "")
+            let error = errorOfPut(receiving: HTTPClientResponse(status: status, body: body))
+            #expect(error?.cause == cause && error?.isRetriable == isRetriable, "HTTP \(status)")
+        }
+    }
+
+    @Test func `an upload succeeds if its response has an entity tag`() {
+        let response = HTTPClientResponse(status: 200, headers: [HTTPHeaderField("ETag", "1")])
+        #expect(errorOfPut(receiving: response) == nil)
+    }
+
+    @Test func `an upload that the owner cancels fails as cancelled`() {
+        #expect(errorOfPut(receiving: nil)?.cause == .cancelled)
+    }
+}
