@@ -56,6 +56,11 @@ final class Promise<Value: Sendable>: Sendable {
     }
 }
 
+extension Interruption {
+    /// Blocks for `duration`, or until the interruption is requested.
+    func wait(for duration: Duration) { _ = Promise<Bool>().wait(for: max(duration, .zero), self) }
+}
+
 extension LoopBound {
     /// Starts an operation on the event loop, which passes its result to the given function.
     func promise<Output: Sendable>(

@@ -12,10 +12,6 @@ package enum ConnectorSetting {
         case requested, required
     }
 
-    enum TransactionBoundary: String, CaseIterable {
-        case poll, interval, connector
-    }
-
     static let name = ConfigKey.string("name", "The connector's unique name.").nonEmpty()
         .require("The name must have at most 1000 bytes and no control characters.") {
             $0.utf8.count <= 1_000

@@ -85,7 +85,7 @@ public enum ConnectWorker {
         }
         log.info("started", ["url": worker.url])
         while !shutdown.isRequested {
-            _ = Promise<Bool>().wait(for: .seconds(10), shutdown)
+            shutdown.wait(for: .seconds(10))
             logging.reportSuppressed()
         }
     }

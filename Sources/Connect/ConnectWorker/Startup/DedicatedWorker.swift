@@ -73,7 +73,7 @@ package final class DedicatedWorker: Sendable {
         started.resolve(workers)
         let failures = try workers.map { try $0.startThread(shutdown) }
         while !shutdown.isRequested {
-            _ = Promise<Bool>().wait(for: .seconds(10), shutdown)
+            shutdown.wait(for: .seconds(10))
             logging.reportSuppressed()
             for worker in workers { worker.api.worker.logging.reportSuppressed() }
         }
@@ -153,7 +153,7 @@ package final class DedicatedWorker: Sendable {
                 api.worker.log.write(
                     .warn, "connectorsNotConfigured", peer: "", ["cause": "\(error)"])
             }
-            _ = Promise<Bool>().wait(for: Self.leadershipCheckInterval, shutdown)
+            shutdown.wait(for: Self.leadershipCheckInterval)
         }
     }
 

@@ -161,7 +161,7 @@ final class RunningWorker: Sendable {
                 throw ConnectError(
                     .failed, "The worker could not join its group. The log shows the cause.")
             }
-            _ = Promise<Bool>().wait(for: .milliseconds(20), interruption)
+            interruption.wait(for: .milliseconds(20))
             try interruption.check()
         }
         return clusterID

@@ -47,7 +47,7 @@ final class PluginServices: ConnectorContext {
     var uptime: Duration { SystemClock.monotonic() - Instant.zero }
 
     func sleep(for duration: Duration) throws(ConnectError) {
-        _ = Promise<Bool>().wait(for: max(duration, .zero), interruption)
+        interruption.wait(for: duration)
         try interruption.check()
     }
 
@@ -91,6 +91,12 @@ final class PluginServices: ConnectorContext {
     }
 
     func set(_ gauge: TaskGauge, to value: Int) { worker.metrics.set(gauge, to: value, of: job) }
+
+    /// Counts a retry, and shows its cause in the task's status.
+    func countRetry(after error: ConnectError) {
+        count(.retries)
+        showRetry(error)
+    }
 
     /// Shows a retriable error in the task's status. Passing nil removes the error from the status.
     func showRetry(_ error: ConnectError?) {

@@ -47,7 +47,8 @@ final class RecordErrorHandler {
     /// True if failed records are logged or written to a dead-letter topic.
     var hasReporter: Bool { deadLetters != nil || config[ConnectorSetting.logsErrors] }
 
-    /// Runs `operation`, and retries it as the policy allows. Returns nil if it returns nil or the record is skipped.
+    /// Runs `operation`, and retries it as the policy allows. Returns nil if `operation` returns nil or the record is
+    /// skipped.
     func process<Output>(
         _ origin: @autoclosure () -> Origin, _ operation: () throws(RecordFailure) -> Output?
     ) throws(ConnectError) -> Output? {
@@ -65,14 +66,13 @@ final class RecordErrorHandler {
                     return nil
                 }
                 retries += 1
-                services.count(.retries)
-                services.showRetry(failure.error)
+                services.countRetry(after: failure.error)
                 try services.sleep(for: delay)
             }
         }
     }
 
-    /// Reports a record that has failed for good. Throws unless the policy tolerates the failure.
+    /// Reports a record that will not be retried. Throws unless the policy tolerates the failure.
     func report(_ failure: RecordFailure, of origin: Origin) throws(ConnectError) {
         if failure.error.kind == .interrupted { throw failure.error }
         services.count(.errors)
@@ -106,7 +106,7 @@ final class RecordErrorHandler {
         if !hasReporter { services.warn("recordSkipped", failure.error) }
     }
 
-    /// Blocks until the dead-letter topic has all reported records. Returns false if it does not within `timeout`.
+    /// Blocks until the dead-letter topic has all reported records. Returns false after `timeout`.
     func flush(within timeout: Duration) throws(ConnectError) -> Bool {
         guard let producer = deadLetters?.producer else { return true }
         return try countingFailure { () throws(ConnectError) in

@@ -49,14 +49,10 @@ final class TaskThreadControl: Sendable {
 
     // MARK: The run's side
 
-    var isAbandoned: Bool { state.withLock { $0.isAbandoned } || session.isPastShutdownTimeout }
-
-    /// Returns if the worker is still a member of its group. Otherwise it throws once the herder has stopped the run.
-    func checkGroupSession() throws(ConnectError) {
-        while session.hasEnded {
-            try interruption.check()
-            _ = Promise<Bool>().wait(for: .milliseconds(100), interruption)
-        }
+    var stopSignals: TaskStopSignals {
+        TaskStopSignals(
+            isStopRequested: interruption.isRequested, hasSessionExpired: session.hasEnded,
+            isAbandoned: state.withLock { $0.isAbandoned } || session.isPastShutdownTimeout)
     }
 
     /// Returns whether the run must pause, and confirms any change to the herder. Call this method only between

@@ -3,60 +3,36 @@ internal import ConnectAPI
 internal import ConnectCore
 internal import Model
 internal import Platform
+internal import Records
 internal import Telemetry
 
-/// One run of a sink task: consume, convert, transform, put and commit. It corresponds to Kafka's `WorkerSinkTask`.
-///
-/// The run commits only offsets that the task has declared safe, and only after the dead-letter topic has all records
-/// that were skipped before them.
-final class WorkerSinkTask {
-    /// The position of the task in one partition.
-    private struct Position {
-        /// The offset after the last record that the task has accepted or that was skipped.
-        var consumed: Int64
-        /// The offset from which records must be consumed again if the task loses its buffered records.
-        var safe: Int64
-        /// The offset at which the next fetched data should start, or nil after a seek.
-        var nextFetched: Int64?
-    }
-
-    private static let pollInterval = Duration.milliseconds(500)
-
+/// The driver of a sink task, which performs the steps of a `SinkTaskStateMachine` on the task's thread. It is also the
+/// task's context.
+final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordReporter {
+    let services: PluginServices
     private let control: TaskThreadControl
-    private let services: PluginServices
     private let consumer: TaskConsumer
     private let pipeline: RecordPipeline
     private let errors: RecordErrorHandler
-    private let context: SinkContext
-    private let batchSize: Int
-    private let commitInterval: Duration
     private let commitTimeout: Duration
-
-    /// Nil if the setting `topics` names the topics.
+    private var stateMachine: SinkTaskStateMachine
+    /// The subscription of `topics.regex`, or nil if the setting `topics` names the topics.
     private var pattern: PatternSubscription?
-    private var positions: [SinkPartition: Position] = [:]
-    /// The records that were fetched but not converted yet.
-    private var fetched: ArraySlice<ConsumerRecord> = []
-    /// The converted records of `context.batch`, which the task has not accepted yet.
-    private var converted: [SinkRecord] = []
-    private var putFailures = 0
-    private var retryAt = Duration.zero
-    private var lastPoll = Duration.zero
-    private var lastCommit: Duration
+    private var commitStart = Instant.zero
     private var knownTopics: Set<Identifier> = []
     /// The ID of each assigned topic, and the ID that it replaced, which a broker with stale metadata may still report.
     private var topicIDs: [Identifier: (current: TopicID, former: TopicID?)] = [:]
 
     init(_ control: TaskThreadControl, _ services: PluginServices) throws(ConnectError) {
-        (self.control, self.services, lastCommit) = (control, services, services.uptime)
+        (self.control, self.services) = (control, services)
         let (worker, setup) = (services.worker, services.setup)
         pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
         errors = try RecordErrorHandler(services)
-        context = SinkContext(services, errors, pipeline)
-        commitInterval = worker.config[WorkerSetting.flushInterval]
         commitTimeout = worker.config[WorkerSetting.flushTimeout]
         var (settings, batchSize) = try setup.clients.consumer()
-        self.batchSize = batchSize
+        stateMachine = SinkTaskStateMachine(
+            batchSize: batchSize, commitInterval: worker.config[WorkerSetting.flushInterval],
+            now: SystemClock.monotonic())
         let client = try setup.clients.client(.consumer, id: "connector-consumer-\(services.job)")
         if setup.config[ConnectorSetting.topics].allSatisfy(\.isEmpty) {
             pattern = try PatternSubscription(
@@ -70,91 +46,138 @@ final class WorkerSinkTask {
     /// Runs the task until it fails or is interrupted.
     func run(_ type: any SinkConnector.Type, _ config: Config) throws(ConnectError) {
         defer { consumer.close(within: .seconds(1)) }
-        let task = try type.makeTask(config: config, context: context)
+        let task = try type.makeTask(config: config, context: self)
         defer { task.stop() }
         let topics = services.setup.config[ConnectorSetting.topics].filter { !$0.isEmpty }
         if pattern == nil { try consumer.subscribe(.topics(topics.map { Identifier($0) })) }
-        defer {
-            do throws(ConnectError) { try release(context.assignment, task, commits: true) } catch {
-                if error.kind != .interrupted { services.warn("finalCommitFailed", error) }
-            }
+        while true {
+            let step = stateMachine.nextStep(control.stopSignals, now: SystemClock.monotonic())
+            if case .finish(let failure) = step { if let failure { throw failure } else { return } }
+            var failure: ConnectError?
+            do { try perform(step, task) } catch { failure = error }
+            stateMachine.stepEnded(failure, now: SystemClock.monotonic())
         }
-        while !control.interruption.isRequested { try step(task) }
     }
 
-    private func step(_ task: any SinkTask) throws(ConnectError) {
-        if let topics = try pattern?.changedTopics(services) {
-            try consumer.subscribe(.topics(topics))
-        }
-        applyRequests()
-        let (isPaused, now) = (control.confirmPauseState(), services.uptime)
-        if exchange(&services.isCommitRequested, with: false) || now - lastCommit >= commitInterval
-        {
-            lastCommit = now
-            try commit(context.assignment, task, waits: false)
-            applyRequests()
-        }
-        updateGauges()
-        let mayPut = !isPaused && now >= retryAt
-        let hasRecords = !fetched.isEmpty || !context.batch.isEmpty
-        if !mayPut || !hasRecords || now - lastPoll >= Self.pollInterval {
-            let wait =
-                isPaused
-                ? Self.pollInterval
-                : !mayPut ? retryAt - now : hasRecords ? .zero : Self.pollInterval
-            guard
-                try poll(
-                    for: min(wait, Self.pollInterval), takesRecords: mayPut && !hasRecords, task)
-            else { return }
-        }
-        if mayPut, !control.interruption.isRequested, !control.confirmPauseState() { try put(task) }
-    }
-
-    private func updateGauges() {
-        services.set(.partitions, to: context.assignment.count)
-        let uncommitted = positions.values.reduce(Int64(0)) { $0 &+ ($1.consumed &- $1.safe) }
-        services.set(.uncommitted, to: Int(uncommitted))
-    }
-
-    /// Polls the consumer. Returns false if the poll returned an event other than records.
-    private func poll(for timeout: Duration, takesRecords: Bool, _ task: any SinkTask)
-        throws(ConnectError) -> Bool
+    private func perform(_ step: SinkTaskStateMachine.Step, _ task: any SinkTask)
+        throws(ConnectError)
     {
-        defer { lastPoll = services.uptime }
+        switch step {
+        case .beginIteration:
+            if let topics = try pattern?.changedTopics(services) {
+                try consumer.subscribe(.topics(topics))
+            }
+            stateMachine.iterationBegan(
+                isPaused: control.confirmPauseState(),
+                isCommitRequested: exchange(&services.isCommitRequested, with: false),
+                now: SystemClock.monotonic())
+            services.set(.partitions, to: assignment.count)
+            services.set(.uncommitted, to: Int(stateMachine.uncommittedCount))
+        case .poll(let timeout, let takesRecords):
+            try poll(for: timeout, takesRecords: takesRecords)
+        case .open(let partitions): try task.open(partitions)
+        case .close(let partitions): try task.close(partitions)
+        case .finishRebalance: consumer.finishRebalance()
+        case .seek(let offsets):
+            consumer.seek(
+                to: Dictionary(
+                    uniqueKeysWithValues: offsets.map { (TopicPartition($0), Offset($1)) }))
+        case .setPaused(let partitions, let isPaused):
+            consumer.setPaused(partitions.map(TopicPartition.init), isPaused)
+        case .convert(let records): stateMachine.converted(try convert(records))
+        case .put(let records): try put(records, task)
+        case .preCommit(let current):
+            commitStart = SystemClock.monotonic()
+            do { stateMachine.preCommitted(try task.preCommit(current)) } catch {
+                services.count(.commitFailures)
+                throw error
+            }
+        case .flushDeadLetters:
+            guard try !errors.flush(within: commitTimeout) else { return }
+            services.count(.commitFailures)
+            throw ConnectError(.retriable, "The dead-letter topic is unavailable.")
+        case .commit(let offsets, let waitsForResponse):
+            commit(offsets, waitsForResponse: waitsForResponse)
+        case .sleep(let delay): control.interruption.wait(for: delay)
+        case .warn(let event, let error): services.warn(event, error)
+        case .finish: break
+        }
+    }
+
+    // MARK: The task's context
+
+    var assignment: [SinkPartition] { stateMachine.assignment }
+    var errantRecordReporter: (any ErrantRecordReporter)? { errors.hasReporter ? self : nil }
+
+    func seek(to offsets: [SinkPartition: Int64]) {
+        stateMachine.requestedSeeks.merge(offsets) { $1 }
+    }
+    func pause(_ partitions: [SinkPartition]) {
+        stateMachine.requestedPauses.append((partitions, true))
+    }
+    func resume(_ partitions: [SinkPartition]) {
+        stateMachine.requestedPauses.append((partitions, false))
+    }
+    func setRetryBackoff(_ delay: Duration) { stateMachine.requestedBackoff = delay }
+
+    func report(_ record: SinkRecord, error: ConnectError) throws(ConnectError) {
+        let failure = RecordFailure(
+            stage: .put, className: services.setup.plugin.descriptor.className, error: error)
+        try errors.report(failure, of: .sink(original(of: record)))
+    }
+
+    /// Returns the record as it was consumed. A record of an earlier `put` is serialized again instead.
+    private func original(of record: SinkRecord) throws(ConnectError) -> ConsumerRecord {
+        let (partition, offset) = (TopicPartition(record.origin), Offset(record.offset))
+        if let found = stateMachine.batch.first(where: {
+            $0.offset == offset && $0.partition == partition
+        }) {
+            return found
+        }
+        do {
+            let encoded = try pipeline.encode(record.record)
+            return ConsumerRecord(
+                partition: partition, offset: offset, timestamp: encoded.timestamp ?? .none,
+                timestampType: .createTime,
+                leaderEpoch: .none, key: encoded.key, value: encoded.value, headers: encoded.headers
+            )
+        } catch {
+            throw error.error
+        }
+    }
+
+    // MARK: The consumer
+
+    private func poll(for timeout: Duration, takesRecords: Bool) throws(ConnectError) {
         switch try consumer.poll(for: timeout, takesRecords: takesRecords, control.interruption) {
         case .chunks(let chunks):
-            // The check follows the fetch, so the IDs are at least as recent as the data.
+            // The check follows the fetch, so the topic IDs are at least as recent as the data.
             let rewound = try rewindRecreatedTopics()
             for chunk in chunks where !rewound.contains(chunk.partition.topic) { try append(chunk) }
-            return true
-        case .rebalance(.assigned(let partitions)):
-            context.assignment = (context.assignment + partitions.map(SinkPartition.init)).sorted()
-            try task.open(partitions.map(SinkPartition.init))
-            applyRequests()
-            consumer.finishRebalance()
-        case .rebalance(.revoked(let partitions)):
-            try release(partitions.map(SinkPartition.init), task, commits: true)
-            consumer.finishRebalance()
-        case .rebalance(.lost(let partitions)):
-            try release(partitions.map(SinkPartition.init), task, commits: false)
-        case .rebalance(.commitFailed(let error)): services.warn("offsetCommitFailed", error)
+        case .rebalance(let event): stateMachine.rebalanced(event)
         case .failed(let error):
             guard error.isRetriable else { throw .failed("consume from Kafka", error) }
             services.warn("fetchFailed", error)
         }
-        return false
     }
 
     private func append(_ chunk: FetchedChunk) throws(ConnectError) {
         let (partition, first) = (SinkPartition(chunk.partition), chunk.firstOffset.rawValue)
-        if positions[partition] == nil {
-            positions[partition] = Position(consumed: first, safe: first)
-        }
-        warnIfReset(partition, to: first)
-        positions[partition]?.nextFetched = chunk.nextOffset.rawValue
-        if fetched.isEmpty { fetched = [] }
-        do { try chunk.forEachRecord { fetched.append($0) } } catch {
+        var records: [ConsumerRecord] = []
+        do { try chunk.forEachRecord { records.append($0) } } catch {
             throw .failed("consume from Kafka", error)
+        }
+        if let expected = stateMachine.fetched(
+            records, of: partition, from: first, upTo: chunk.nextOffset.rawValue)
+        {
+            // The consumer has applied `auto.offset.reset`, or has followed a truncation.
+            let cause =
+                first > expected
+                ? "Kafka deleted records before the task consumed them."
+                : "The partition was truncated or recreated."
+            services.log.warn(
+                "sinkOffsetReset",
+                ["partition": partition, "expected": expected, "actual": first, "cause": cause])
         }
         if knownTopics.insert(chunk.partition.topic).inserted,
             services.worker.config[WorkerSetting.tracksTopics]
@@ -164,9 +187,9 @@ final class WorkerSinkTask {
     }
 
     /// Restarts the topics that have a new ID from their beginning, and returns them. The consumer would otherwise
-    /// continue at the offsets of the deleted topic, and skip the first records of a new one that has grown past them.
+    /// continue at the offsets of the deleted topic, and skip the first records of the new topic.
     private func rewindRecreatedTopics() throws(ConnectError) -> Set<Identifier> {
-        let assigned = Dictionary(grouping: context.assignment) { Identifier($0.topic) }
+        let assigned = Dictionary(grouping: assignment) { Identifier($0.topic) }
         topicIDs = topicIDs.filter { assigned[$0.key] != nil }
         var rewound: Set<Identifier> = []
         for (topic, id) in try consumer.topicIDs(of: Array(assigned.keys)).sorted(by: {
@@ -179,63 +202,38 @@ final class WorkerSinkTask {
             services.log.warn("sinkTopicRecreated", ["topic": topic, "topicId": id.description])
             rewound.insert(topic)
             let partitions = assigned[topic, default: []]
-            discardRecords(of: Set(partitions))
-            for partition in partitions {
-                positions[partition] = nil
-                consumer.seekToBeginning(of: TopicPartition(partition))
-            }
+            stateMachine.forgetPositions(of: partitions)
+            for partition in partitions { consumer.seekToBeginning(of: TopicPartition(partition)) }
         }
         return rewound
     }
 
-    /// Logs that the consumer has applied `auto.offset.reset`, or has followed a truncation.
-    private func warnIfReset(_ partition: SinkPartition, to offset: Int64) {
-        guard let expected = positions[partition]?.nextFetched, expected != offset else { return }
-        let cause =
-            offset > expected
-            ? "Kafka deleted records before the task consumed them."
-            : "The partition was truncated or recreated."
-        services.log.warn(
-            "sinkOffsetReset",
-            ["partition": partition, "expected": expected, "actual": offset, "cause": cause])
+    private func commit(_ offsets: SinkTaskStateMachine.Offsets, waitsForResponse: Bool) {
+        let committed = offsets.map { (TopicPartition($0), CommittedOffset(Offset($1))) }
+        let done = Promise<Bool>()
+        consumer.commit(Dictionary(uniqueKeysWithValues: committed), within: commitTimeout) {
+            [worker = services.worker, job = services.job, secrets = services.secrets, commitStart]
+            error in
+            worker.metrics.add(1, to: error == nil ? .commits : .commitFailures, of: job)
+            worker.metrics.record(
+                (SystemClock.monotonic() - commitStart) / .milliseconds(1), in: .commitTime, of: job
+            )
+            if let error {
+                worker.log.write(
+                    .warn, "offsetCommitFailed", peer: job.description,
+                    ["cause": "\(error)".masking(secrets)])
+            }
+            done.resolve(true)
+        }
+        if waitsForResponse { _ = done.wait(for: commitTimeout) }
     }
 
     // MARK: Records
 
-    private func put(_ task: any SinkTask) throws(ConnectError) {
-        if context.batch.isEmpty { try convertNextBatch() }
-        try control.checkGroupSession()
-        let start = services.uptime
-        do { try task.put(converted) } catch {
-            guard error.isRetriable else { throw error }
-            services.warn("putFailed", error)
-            services.showRetry(error)
-            services.count(.retries)
-            let backoff = Duration.milliseconds(300).doubled(putFailures, upTo: .seconds(10))
-            retryAt = services.uptime + (context.retryBackoff.take() ?? backoff)
-            return putFailures += 1
-        }
-        services.showRetry(nil)
-        let batch = exchange(&context.batch, with: [])
-        for index in batch.indices
-        where index == batch.count - 1 || batch[index + 1].partition != batch[index].partition {
-            positions[SinkPartition(batch[index].partition)]?.consumed =
-                batch[index].offset.rawValue + 1
-        }
-        services.count(.sent, converted.count)
-        if !converted.isEmpty {
-            services.record(.putTime, since: start)
-            services.record(.batchSize, converted.count)
-        }
-        converted.removeAll(keepingCapacity: true)
-        putFailures = 0
-    }
-
-    private func convertNextBatch() throws(ConnectError) {
-        context.batch = Array(fetched.prefix(batchSize))
-        fetched.removeFirst(context.batch.count)
-        services.count(.read, context.batch.count)
-        for consumed in context.batch {
+    private func convert(_ records: [ConsumerRecord]) throws(ConnectError) -> [SinkRecord] {
+        services.count(.read, records.count)
+        var converted: [SinkRecord] = []
+        for consumed in records {
             let record = try errors.process(.sink(consumed)) { () throws(RecordFailure) in
                 try pipeline.transform(pipeline.decode(consumed))
             }
@@ -245,97 +243,19 @@ final class WorkerSinkTask {
                     record, origin: SinkPartition(consumed.partition),
                     offset: consumed.offset.rawValue))
         }
+        return converted
     }
 
-    /// Drops the records of these partitions that the task has not accepted yet.
-    private func discardRecords(of partitions: Set<SinkPartition>) {
-        fetched.removeAll { partitions.contains(SinkPartition($0.partition)) }
-        context.batch.removeAll { partitions.contains(SinkPartition($0.partition)) }
-        converted.removeAll { partitions.contains($0.origin) }
-    }
-
-    // MARK: Partitions and offsets
-
-    /// Performs the seeks and pauses that the task has requested.
-    private func applyRequests() {
-        var seeks = exchange(&context.seeks, with: [:])
-        for (partitions, isPaused) in exchange(&context.pauses, with: []) {
-            consumer.setPaused(partitions.map(TopicPartition.init), isPaused)
-            // The records that were fetched before a pause are fetched again after it.
-            for partition in partitions where isPaused && seeks[partition] == nil {
-                guard let position = positions[partition] else { continue }
-                discardRecords(of: [partition])
-                positions[partition]?.nextFetched = nil
-                consumer.seek(to: [TopicPartition(partition): Offset(position.consumed)])
-            }
+    private func put(_ records: [SinkRecord], _ task: any SinkTask) throws(ConnectError) {
+        let start = services.uptime
+        do { try task.put(records) } catch {
+            if error.isRetriable { services.countRetry(after: error) }
+            throw error
         }
-        seeks = seeks.filter { $0.value >= 0 && context.assignment.contains($0.key) }
-        guard !seeks.isEmpty else { return }
-        discardRecords(of: Set(seeks.keys))
-        for (partition, offset) in seeks {
-            positions[partition] = Position(consumed: offset, safe: offset)
-        }
-        consumer.seek(
-            to: Dictionary(
-                uniqueKeysWithValues: seeks.map { (TopicPartition($0.key), Offset($0.value)) }))
-    }
-
-    private func release(_ partitions: [SinkPartition], _ task: any SinkTask, commits: Bool)
-        throws(ConnectError)
-    {
-        let released = Set(partitions).intersection(context.assignment)
-        guard !released.isEmpty else { return }
-        defer {
-            discardRecords(of: released)
-            context.assignment.removeAll(where: released.contains)
-            for partition in released { positions[partition] = nil }
-        }
-        let committed = Result { () throws(ConnectError) in
-            if commits { try commit(released.sorted(), task, waits: true) }
-        }
-        try task.close(released.sorted())
-        try committed.get()
-    }
-
-    private func commit(_ partitions: [SinkPartition], _ task: any SinkTask, waits: Bool)
-        throws(ConnectError)
-    {
-        var current: [SinkPartition: Int64] = [:]
-        for partition in partitions { current[partition] = positions[partition]?.consumed }
-        guard !current.isEmpty, !control.isAbandoned else { return }
-        let start = SystemClock.monotonic()
-        let safe: [SinkPartition: Int64]
-        do { safe = try task.preCommit(current) } catch {
-            services.count(.commitFailures)
-            guard error.isRetriable else { throw error }
-            services.warn("preCommitFailed", error)
-            return context.seeks.merge(positions.mapValues(\.safe)) { requested, _ in requested }
-        }
-        guard try errors.flush(within: commitTimeout) else {
-            services.count(.commitFailures)
-            return services.warn(
-                "offsetCommitFailed",
-                ConnectError(.retriable, "The dead-letter topic is unavailable."))
-        }
-        var offsets: [TopicPartition: CommittedOffset] = [:]
-        for (partition, offset) in safe where offset >= 0 && offset <= current[partition] ?? -1 {
-            positions[partition]?.safe = offset
-            offsets[TopicPartition(partition)] = CommittedOffset(Offset(offset))
-        }
-        guard !offsets.isEmpty, !control.isAbandoned else { return }
-        let done = Promise<Bool>()
-        consumer.commit(offsets, within: commitTimeout) {
-            [worker = services.worker, job = services.job, secrets = services.secrets] error in
-            worker.metrics.add(1, to: error == nil ? .commits : .commitFailures, of: job)
-            worker.metrics.record(
-                (SystemClock.monotonic() - start) / .milliseconds(1), in: .commitTime, of: job)
-            if let error {
-                worker.log.write(
-                    .warn, "offsetCommitFailed", peer: job.description,
-                    ["cause": "\(error)".masking(secrets)])
-            }
-            done.resolve(true)
-        }
-        if waits { _ = done.wait(for: commitTimeout) }
+        services.showRetry(nil)
+        services.count(.sent, records.count)
+        guard !records.isEmpty else { return }
+        services.record(.putTime, since: start)
+        services.record(.batchSize, records.count)
     }
 }

@@ -3,53 +3,50 @@ internal import ClientRuntime
 internal import ConnectAPI
 internal import ConnectCore
 internal import Model
+internal import Platform
+internal import Ports
 internal import Telemetry
 
-/// One run of a source task: poll, transform, convert, produce and commit. It corresponds to Kafka's `WorkerSourceTask`
-/// and `ExactlyOnceWorkerSourceTask`.
-///
-/// An offset is stored only when Kafka has all records up to it. With exactly-once support, the offsets are written in
-/// the transaction of their records. `WorkerSourceTask+Commits.swift` has both kinds of commit.
-final class WorkerSourceTask {
-    static let keepAliveInterval = Duration.seconds(1)
+/// The driver of a source task, which performs the steps of a `SourceTaskStateMachine` on the task's thread. It is also
+/// the task's context.
+final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, TransactionContext {
+    private static let keepAliveInterval = Duration.seconds(1)
     private static let stallTimeout = Duration.seconds(30)
-    /// The size of the encoded records that are submitted at once. With their schemas, the records of one poll can be
-    /// far larger than the data that the task has read.
+    /// The size in bytes of the encoded records that are submitted at once. With their schemas, the records of one poll
+    /// can be far larger than the data that the task has read.
     private static let submissionBytesMax = 512 << 10
 
-    let control: TaskThreadControl
     let services: PluginServices
-    let producer: TaskProducer
-    let context: Context
-    /// When transactions end, or nil without exactly-once support.
-    let boundary: ConnectorSetting.TransactionBoundary?
-    let commitInterval: Duration
+    private let control: TaskThreadControl
+    private let producer: TaskProducer
     private let pipeline: RecordPipeline
     private let errors: RecordErrorHandler
     private let topicRules: TopicCreationRules
-
-    /// The offsets of the open transaction, or those whose last commit failed.
-    var unstoredOffsets: [SourcePartition: SourceOffset] = [:]
-    var isTransactionOpen = false
+    private let flushTimeout: Duration
+    private var stateMachine: SourceTaskStateMachine
+    private var task: (any SourceTask)?
+    /// The converted records that the next `submit` step passes to the producer.
+    private var batch: [ProducerRecord] = []
     /// The number of records in the open transaction.
-    var transactionSize = 0
-    var lastCommit: Duration
-    /// The records that wait for `commitRecord`, by their producer tokens. It is nil if the task does not need the
+    private var transactionSize = 0
+    /// The records that wait for `commitRecord`, by their producer tokens, or nil if the task does not need these
     /// calls.
-    var unconfirmedRecords: [UInt64: SourceRecord]?
+    private var unconfirmedRecords: [UInt64: SourceRecord]?
     private var knownTopics: Set<String> = []
     private var lastTopic: Identifier?
     /// The error that the status shows while the producer is stalled.
     private var stall: ConnectError?
 
     init(_ control: TaskThreadControl, _ services: PluginServices) throws(ConnectError) {
-        (self.control, self.services, lastCommit) = (control, services, services.uptime)
+        (self.control, self.services) = (control, services)
         let (worker, setup) = (services.worker, services.setup)
-        boundary = worker.isExactlyOnce ? setup.config[ConnectorSetting.boundary] : nil
-        commitInterval =
+        let boundary = worker.isExactlyOnce ? setup.config[ConnectorSetting.boundary] : nil
+        let commitInterval =
             (boundary == .interval ? setup.config[ConnectorSetting.boundaryInterval] : nil)
             ?? worker.config[WorkerSetting.flushInterval]
-        context = Context(services, definesBoundaries: boundary == .connector)
+        stateMachine = SourceTaskStateMachine(
+            boundary: boundary, commitInterval: commitInterval, now: SystemClock.monotonic())
+        flushTimeout = worker.config[WorkerSetting.flushTimeout]
         pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
         errors = try RecordErrorHandler(services)
         topicRules = try TopicCreationRules(setup.config)
@@ -63,15 +60,98 @@ final class WorkerSourceTask {
 
     /// Runs the task until it fails or is interrupted.
     func run(_ type: any SourceConnector.Type, _ config: Config) throws(ConnectError) {
-        defer { producer.close() }
-        if boundary != nil { try fenceEarlierTasks() }
-        // Reading now also loads the keys under which a Java worker has stored the offsets.
+        defer {
+            task.take()?.stop()
+            producer.close()
+        }
+        while true {
+            let step = stateMachine.nextStep(control.stopSignals, now: SystemClock.monotonic())
+            if case .finish(let failure) = step { if let failure { throw failure } else { return } }
+            do {
+                if step == .startTask { try start(type, config) } else { try perform(step) }
+                stateMachine.stepEnded(nil)
+            } catch {
+                stateMachine.stepEnded(error)
+            }
+        }
+    }
+
+    private func perform(_ step: SourceTaskStateMachine.Step) throws(ConnectError) {
+        let (spec, interruption) = (control.spec, control.interruption)
+        switch step {
+        case .fenceEarlierTasks:
+            try control.herder.promise(of: RequestError?.self) {
+                $0.prepareExactlyOnceTask(spec, then: $1)
+            }
+            .check("fence earlier tasks", interruption)
+        case .initializeProducer:
+            try producer.perform(.initialize).check("initialize transactions", interruption)
+        case .checkTaskIsCurrent:
+            try control.herder.promise(of: RequestError?.self) {
+                $0.checkTaskIsCurrent(spec, then: $1)
+            }
+            .check("start the task", interruption)
+        case .beginIteration:
+            stateMachine.iterationBegan(
+                isPaused: control.confirmPauseState(),
+                isCommitRequested: exchange(&services.isCommitRequested, with: false),
+                now: SystemClock.monotonic())
+            warnIfStalled()
+            services.set(.unacknowledged, to: producer.unacknowledgedCount)
+        case .poll: if try hasCapacity() { try poll() }
+        case .waitWhilePaused(let timeout):
+            if try hasCapacity() { try keepAlive() }
+            control.waitWhilePaused(for: timeout)
+        case .sleep(let delay): interruption.wait(for: delay)
+        case .convert(let records): try convertPrefix(of: records)
+        case .submit(let offsets):
+            transactionSize += batch.count
+            producer.submit(exchange(&batch, with: []), offsets: offsets)
+        case .waitForCapacity:
+            while !interruption.isRequested, try !hasCapacity() { warnIfStalled() }
+        case .confirmRecords(let wereAborted): try confirmRecords(wereAborted: wereAborted)
+        case .collectCommittableOffsets:
+            stateMachine.offsetsBecameCommittable(producer.takeCommittable())
+        case .storeOffsets(let offsets):
+            do { try services.storedOffsets().write(offsets, within: flushTimeout) } catch {
+                services.count(.commitFailures)
+                throw error
+            }
+        case .confirmOffsets(let offsets): try confirm(offsets)
+        case .beginTransaction:
+            transactionSize = 0
+            producer.beginTransaction()
+        case .submitOffsets(let offsets): try submitInTransaction(offsets)
+        case .flush:
+            while try !producer.waitUntilAcknowledged(for: Self.keepAliveInterval) {
+                try keepWaiting()
+            }
+        case .commitTransaction:
+            try endTransaction(.commit)
+            services.record(.transactionSize, transactionSize)
+        case .abortTransaction: try endTransaction(.abort)
+        case .flushOnShutdown: _ = try producer.waitUntilAcknowledged(for: shutdownStepTimeout)
+        case .abortOnShutdown:
+            try producer.perform(.abort).check(
+                "abort its transaction", within: shutdownStepTimeout, nil)
+        case .warn(let event, let error): services.warn(event, error)
+        case .startTask, .finish: break
+        }
+    }
+
+    /// Half of the shutdown timeout is left for the final commit and for the task's own `stop`.
+    private var shutdownStepTimeout: Duration {
+        min(flushTimeout, services.worker.config[WorkerSetting.shutdownTimeout] / 2)
+    }
+
+    private func start(_ type: any SourceConnector.Type, _ config: Config) throws(ConnectError) {
+        // Reading the offsets now also loads the keys under which a Java worker has stored them.
         _ = try services.storedOffsets().read(control.interruption)
-        let task = try type.makeTask(config: config, context: context)
-        defer { task.stop() }
+        let task = try type.makeTask(config: config, context: self)
+        self.task = task
         unconfirmedRecords = task.needsRecordCommits ? [:] : nil
         var options = TaskProducer.Options(keepsReceipts: unconfirmedRecords != nil)
-        if boundary == nil, services.setup.config[ConnectorSetting.tolerance] == .all {
+        if stateMachine.boundary == nil, services.setup.config[ConnectorSetting.tolerance] == .all {
             options.onSkipped = {
                 [worker = services.worker, job = services.job, secrets = services.secrets] error in
                 for counter in [TaskCounter.errors, .skipped] {
@@ -83,63 +163,53 @@ final class WorkerSourceTask {
             }
         }
         producer.setOptions(options)
-        do {
-            try pollUntilStopped(task)
-        } catch {
-            finish(task, isBetweenBatches: false)
+    }
+
+    // MARK: The task's context
+
+    var transactions: (any TransactionContext)? { stateMachine.boundary == .connector ? self : nil }
+
+    func offsets(for partitions: [SourcePartition]) throws(ConnectError)
+        -> SourceTaskStateMachine.Offsets
+    {
+        try services.offsets(for: partitions)
+    }
+
+    func commitTransaction(afterRecordAt index: Int?) {
+        stateMachine.requestBoundary(afterRecordAt: index, commits: true)
+    }
+
+    func abortTransaction(afterRecordAt index: Int?) {
+        stateMachine.requestBoundary(afterRecordAt: index, commits: false)
+    }
+
+    // MARK: Records
+
+    private func poll() throws(ConnectError) {
+        let start = services.uptime
+        let records: [SourceRecord]
+        do { records = try task?.poll() ?? [] } catch {
+            if error.isRetriable { services.countRetry(after: error) }
             throw error
         }
-        finish(task, isBetweenBatches: true)
+        services.showRetry(stall)
+        stateMachine.polled(records, now: SystemClock.monotonic())
+        guard !records.isEmpty else { return }
+        services.record(.pollTime, since: start)
+        services.record(.batchSize, records.count)
     }
 
-    private func pollUntilStopped(_ task: any SourceTask) throws(ConnectError) {
-        var failures = 0
-        while !control.interruption.isRequested {
-            let isPaused = control.confirmPauseState()
-            warnIfStalled()
-            services.set(.unacknowledged, to: producer.unacknowledgedCount)
-            try commitIfDue(task, isPaused: isPaused)
-            guard try producer.waitForCapacity(for: Self.keepAliveInterval), !isPaused else {
-                try keepAlive(task)
-                control.waitWhilePaused(
-                    for: min(Self.keepAliveInterval, max(commitInterval, .milliseconds(10))))
-                continue
-            }
-            let (start, records): (Duration, [SourceRecord])
-            do {
-                start = services.uptime
-                records = try task.poll()
-                services.showRetry(stall)
-                failures = 0
-            } catch {
-                if error.kind == .interrupted, control.interruption.isRequested { return }
-                guard error.isRetriable else { throw error }
-                services.warn("pollFailed", error)
-                services.showRetry(error)
-                services.count(.retries)
-                pause(for: Duration.milliseconds(300).doubled(failures, upTo: .seconds(10)))
-                failures += 1
-                continue
-            }
-            if !records.isEmpty {
-                services.record(.pollTime, since: start)
-                services.record(.batchSize, records.count)
-            }
-            try process(records, task)
-            // A task that does not block must not occupy a processor.
-            if records.isEmpty, services.uptime - start < .milliseconds(1) {
-                pause(for: .milliseconds(5))
-            }
-        }
-    }
-
-    private func pause(for delay: Duration) {
-        _ = Promise<Bool>().wait(for: delay, control.interruption)
+    /// Waits briefly until the producer can accept more records. After a timeout, it keeps the task's connections
+    /// alive.
+    private func hasCapacity() throws(ConnectError) -> Bool {
+        if try producer.waitForCapacity(for: Self.keepAliveInterval) { return true }
+        try keepAlive()
+        return false
     }
 
     /// Reports a stalled producer in the log and in the task's status. The producer retries without a limit, so there
     /// is no other sign of a missing topic.
-    func warnIfStalled() {
+    private func warnIfStalled() {
         guard producer.stallTime > Self.stallTimeout else {
             if stall.take() != nil { services.showRetry(nil) }
             return
@@ -153,56 +223,23 @@ final class WorkerSourceTask {
         services.warn("produceStalled", cause)
     }
 
-    func keepAlive(_ task: any SourceTask) throws(ConnectError) {
-        do { try task.keepAlive() } catch {
+    private func keepAlive() throws(ConnectError) {
+        do { try task?.keepAlive() } catch {
             guard error.isRetriable || error.kind == .interrupted else { throw error }
             if error.isRetriable { services.warn("keepAliveFailed", error) }
         }
     }
 
-    /// Sends the records of one poll, and ends transactions where the boundary setting requires it.
-    private func process(_ records: [SourceRecord], _ task: any SourceTask) throws(ConnectError) {
-        var start = 0
-        for request in context.takeBoundaryRequests(recordCount: records.count) {
-            try send(records[start..<request.end], task)
-            start = request.end
-            if !request.commits { try abortTransaction(task) }
-            try commitTransaction(task)
-        }
-        try send(records[start...], task)
-        if boundary == .poll { try commitTransaction(task) }
-    }
-
-    private func send(_ records: ArraySlice<SourceRecord>, _ task: any SourceTask)
-        throws(ConnectError)
-    {
-        var rest = records
-        while !rest.isEmpty {
-            try control.checkGroupSession()
-            try submitPrefix(of: &rest, task)
-            // A stopping task submits the rest at once, because the poll's offset may be on its last record.
-            while !rest.isEmpty, !control.interruption.isRequested,
-                try !producer.waitForCapacity(for: Self.keepAliveInterval)
-            {
-                warnIfStalled()
-                try keepAlive(task)
-            }
-        }
-    }
-
-    /// Removes records from the start of `records`, and submits them to the producer.
-    private func submitPrefix(of records: inout ArraySlice<SourceRecord>, _ task: any SourceTask)
-        throws(ConnectError)
-    {
-        var batch: [ProducerRecord] = []
+    /// Converts the first records into `batch`, until their size reaches `submissionBytesMax`.
+    private func convertPrefix(of records: ArraySlice<SourceRecord>) throws(ConnectError) {
         batch.reserveCapacity(records.count)
-        var offsets: [SourcePartition: SourceOffset] = [:]
-        let (firstToken, initialCount) = (producer.nextToken, records.count)
-        var bytes = 0
-        while bytes < Self.submissionBytesMax, let source = records.popFirst() {
-            if let offset = source.sourceOffset { offsets[source.sourcePartition] = offset }
+        let firstToken = producer.nextToken
+        var (count, bytes) = (0, 0)
+        for source in records {
+            guard bytes < Self.submissionBytesMax else { break }
+            count += 1
             guard let record = source.record, let encoded = try convert(record) else {
-                if unconfirmedRecords != nil { try task.commitRecord(source, position: nil) }
+                if unconfirmedRecords != nil { try task?.commitRecord(source, position: nil) }
                 continue
             }
             if encoded.topic != lastTopic { try prepare(topic: encoded.topic) }
@@ -210,15 +247,8 @@ final class WorkerSourceTask {
             batch.append(encoded)
             bytes += (encoded.key?.count ?? 0) + (encoded.value?.count ?? 0)
         }
-        if boundary == nil {
-            producer.submit(batch, offsets: offsets)
-        } else {
-            if !batch.isEmpty { beginTransactionIfNeeded() }
-            producer.submit(batch)
-            transactionSize += batch.count
-            unstoredOffsets.merge(offsets) { $1 }
-        }
-        services.count(.polled, initialCount - records.count)
+        stateMachine.converted(count: count, hasOutput: !batch.isEmpty)
+        services.count(.polled, count)
         services.count(.written, batch.count)
     }
 
@@ -247,36 +277,55 @@ final class WorkerSourceTask {
         }
         if worker.config[WorkerSetting.tracksTopics] { control.track(topic: topic.text) }
     }
-}
 
-extension WorkerSourceTask {
-    /// The context of a source task, which collects the task's transaction boundaries.
-    final class Context: SourceTaskContext, ServicedTaskContext, TransactionContext {
-        let services: PluginServices
-        private let definesBoundaries: Bool
-        private var requests: [(index: Int?, commits: Bool)] = []
+    // MARK: Commits
 
-        init(_ services: PluginServices, definesBoundaries: Bool) {
-            (self.services, self.definesBoundaries) = (services, definesBoundaries)
+    private func confirmRecords(wereAborted: Bool) throws(ConnectError) {
+        guard unconfirmedRecords != nil else { return }
+        for receipt in producer.takeReceipts() {
+            guard let record = unconfirmedRecords?.removeValue(forKey: receipt.token) else {
+                continue
+            }
+            try task?.commitRecord(record, position: wereAborted ? nil : receipt.position)
         }
+    }
 
-        var transactions: (any TransactionContext)? { definesBoundaries ? self : nil }
-
-        func offsets(for partitions: [SourcePartition]) throws(ConnectError) -> [SourcePartition:
-            SourceOffset]
-        {
-            try services.offsets(for: partitions)
+    private func confirm(_ offsets: SourceTaskStateMachine.Offsets) throws(ConnectError) {
+        if stateMachine.boundary != nil {
+            try services.storedOffsets().copyToSharedStore(offsets, within: flushTimeout)
         }
+        services.count(.commits)
+        services.record(.commitTime, since: stateMachine.lastCommit - Instant.zero)
+        try task?.commit(offsets)
+    }
 
-        func commitTransaction(afterRecordAt index: Int?) { requests.append((index, true)) }
-
-        func abortTransaction(afterRecordAt index: Int?) { requests.append((index, false)) }
-
-        /// Returns the boundaries of the last poll in ascending order. `end` is the number of records before one.
-        func takeBoundaryRequests(recordCount: Int) -> [(end: Int, commits: Bool)] {
-            exchange(&requests, with: [])
-                .map { (min(max($0.index ?? recordCount, -1), recordCount - 1) + 1, $0.commits) }
-                .sorted { $0.0 < $1.0 }
+    private func submitInTransaction(_ offsets: SourceTaskStateMachine.Offsets) throws(ConnectError)
+    {
+        let store = try services.storedOffsets().primary
+        guard let topic = store.topic else {
+            preconditionFailure("Only distributed workers use transactions.")
         }
+        let entries = try store.entries(storing: offsets, of: services.job.connector)
+        producer.submit(entries.map { ProducerRecord(topic: topic, key: $0.key, value: $0.value) })
+    }
+
+    private func endTransaction(_ operation: TransactionOperation) throws(ConnectError) {
+        let ended = producer.perform(operation)
+        while true {
+            guard let outcome = ended.wait(for: Self.keepAliveInterval) else {
+                try keepWaiting()
+                continue
+            }
+            guard let error = outcome else { return }
+            services.count(.commitFailures)
+            throw .failed("end its transaction", error)
+        }
+    }
+
+    /// Runs between the waits for a transaction. A task that is stopping keeps waiting until it is abandoned.
+    private func keepWaiting() throws(ConnectError) {
+        if control.stopSignals.isAbandoned { throw .interrupted }
+        warnIfStalled()
+        try keepAlive()
     }
 }

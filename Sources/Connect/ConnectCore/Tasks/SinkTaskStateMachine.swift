@@ -1,0 +1,322 @@
+public import ClientRuntime
+public import ConnectAPI
+public import Model
+
+/// The state machine of a sink task's loop. It makes the decisions of Kafka's `WorkerSinkTask`: when to poll, put,
+/// retry, rewind and commit, and how to release partitions.
+///
+/// The driver calls `nextStep`, performs the step, and calls `stepEnded`, until the step is `finish`. An offset is
+/// committed only after the task has declared it safe, and after the dead-letter topic has all earlier skipped records.
+public struct SinkTaskStateMachine: Sendable {
+    /// The offset of the next record to consume, by partition.
+    public typealias Offsets = [SinkPartition: Int64]
+
+    public enum Step: Hashable, Sendable {
+        /// Calls `iterationBegan`.
+        case beginIteration
+        /// Polls the consumer, and passes the result to `fetched` or `rebalanced`. If `takesRecords` is false, the poll
+        /// only keeps the consumer in its group.
+        case poll(timeout: Duration, takesRecords: Bool)
+        /// Calls the task's `open`.
+        case open([SinkPartition])
+        /// Calls the task's `close`.
+        case close([SinkPartition])
+        /// Lets the consumer continue with its rebalance.
+        case finishRebalance
+        case seek(Offsets)
+        case setPaused([SinkPartition], Bool)
+        /// Deserializes and transforms records, sends skipped records to the dead-letter topic, and calls `converted`.
+        case convert([ConsumerRecord])
+        case put([SinkRecord])
+        /// Calls the task's `preCommit`, and passes the result to `preCommitted`.
+        case preCommit(Offsets)
+        /// Waits until the dead-letter topic has all skipped records. A timeout is a retriable error.
+        case flushDeadLetters
+        /// Commits offsets to the consumer group. The driver logs a failure, and the step itself succeeds.
+        case commit(Offsets, waitsForResponse: Bool)
+        /// Waits for this long, or until a stop is requested.
+        case sleep(Duration)
+        /// Logs an error that does not fail the task, under this event name.
+        case warn(String, ConnectError)
+        /// Stops the task. The error is the cause, or nil if the herder requested the stop.
+        case finish(ConnectError?)
+    }
+
+    /// An entry of the agenda. Each case other than `step` becomes steps when it is first in the agenda.
+    private enum Work {
+        case step(Step)
+        case applyTaskRequests
+        case pollOrPut(isPaused: Bool)
+        case putBatch
+        case preCommit([SinkPartition])
+        case commitSafeOffsets
+        case releaseAllPartitions
+    }
+
+    /// The position of the task in one partition.
+    private struct Position {
+        /// The offset after the last record that the task has accepted or that was skipped.
+        var consumed: Int64
+        /// The offset from which records must be consumed again if the task loses its buffered records.
+        var safe: Int64
+        /// The offset at which the next fetched data should start, or nil after a seek.
+        var nextFetched: Int64?
+    }
+
+    private static let pollInterval = Duration.milliseconds(500)
+
+    public private(set) var assignment: [SinkPartition] = []
+    /// The consumed records of the current `put`, including the records that were filtered out or skipped.
+    public private(set) var batch: [ConsumerRecord] = []
+    /// The seeks that the task has requested and that the consumer has not performed yet.
+    public var requestedSeeks: Offsets = [:]
+    /// The pauses and resumptions that the task has requested and that the consumer has not performed yet.
+    public var requestedPauses: [(partitions: [SinkPartition], isPaused: Bool)] = []
+    /// The delay that the task has requested before the next retry of `put`.
+    public var requestedBackoff: Duration?
+    private let batchSize: Int
+    private let commitInterval: Duration
+    private var agenda: [Work] = []
+    private var currentStep = Step.beginIteration
+    private var positions: [SinkPartition: Position] = [:]
+    /// The records that were fetched but are not in a batch yet.
+    private var fetchedRecords: ArraySlice<ConsumerRecord> = []
+    /// The converted records of `batch`, which the task has not accepted yet.
+    private var convertedRecords: [SinkRecord] = []
+    /// The offsets of the commit in progress, which the task has declared safe.
+    private var safeOffsets: Offsets = [:]
+    /// True if a poll for records has ended. The task then receives a `put`, even if the poll returned no records.
+    private var isPutDue = false
+    private var putFailures = 0
+    private var retryAt = Instant.zero
+    private var lastPoll = Instant.zero
+    private var lastCommit: Instant
+    private var isShuttingDown = false
+
+    /// - Parameter batchSize: The maximum number of records in one `put`.
+    public init(batchSize: Int, commitInterval: Duration, now: Instant) {
+        (self.batchSize, self.commitInterval, lastCommit) = (batchSize, commitInterval, now)
+    }
+
+    /// The number of offsets that the task has consumed but not declared safe.
+    public var uncommittedCount: Int64 {
+        positions.values.reduce(0) { $0 &+ ($1.consumed &- $1.safe) }
+    }
+
+    // MARK: Results of steps
+
+    public mutating func iterationBegan(isPaused: Bool, isCommitRequested: Bool, now: Instant) {
+        agenda.append(.applyTaskRequests)
+        if isCommitRequested || now - lastCommit >= commitInterval {
+            lastCommit = now
+            agenda += [.preCommit(assignment), .applyTaskRequests]
+        }
+        agenda.append(.pollOrPut(isPaused: isPaused))
+    }
+
+    /// Adds the records that the consumer has fetched from the offsets `first` up to `next` of a partition.
+    ///
+    /// - Returns: the offset at which the data should have started, if the consumer has moved without a seek.
+    public mutating func fetched(
+        _ records: [ConsumerRecord], of partition: SinkPartition, from first: Int64,
+        upTo next: Int64
+    ) -> Int64? {
+        var position = positions[partition] ?? Position(consumed: first, safe: first)
+        let expected = exchange(&position.nextFetched, with: next)
+        positions[partition] = position
+        if fetchedRecords.isEmpty {
+            fetchedRecords = records[...]
+        } else {
+            fetchedRecords += records
+        }
+        return expected == first ? nil : expected
+    }
+
+    public mutating func rebalanced(_ event: RebalanceEvent) {
+        switch event {
+        case .assigned(let partitions):
+            let added = partitions.map(SinkPartition.init)
+            assignment = (assignment + added).sorted()
+            agenda += [.step(.open(added)), .applyTaskRequests, .step(.finishRebalance)]
+        case .revoked(let partitions):
+            agenda +=
+                release(partitions.map(SinkPartition.init), commits: true) + [
+                    .step(.finishRebalance)
+                ]
+        // Another task may already have committed newer offsets for lost partitions.
+        case .lost(let partitions):
+            agenda += release(partitions.map(SinkPartition.init), commits: false)
+        case .commitFailed(let error):
+            doNext([.warn("offsetCommitFailed", ConnectError(.retriable, "\(error)"))])
+        }
+    }
+
+    /// Discards the positions and the pending records of partitions that were released, or whose topic was recreated.
+    public mutating func forgetPositions(of partitions: [SinkPartition]) {
+        discardRecords(of: Set(partitions))
+        for partition in partitions { positions[partition] = nil }
+    }
+
+    public mutating func converted(_ records: [SinkRecord]) { convertedRecords = records }
+
+    /// Handles the result of the task's `preCommit`. An offset beyond the records that the task has accepted is
+    /// ignored.
+    public mutating func preCommitted(_ offsets: Offsets) {
+        guard case .preCommit(let current) = currentStep else {
+            preconditionFailure("The current step must be a call of preCommit.")
+        }
+        safeOffsets = offsets.filter { $0.value >= 0 && $0.value <= current[$0.key] ?? -1 }
+        agenda = [.step(.flushDeadLetters), .commitSafeOffsets] + agenda
+    }
+
+    /// Handles the end of the current step. `error` is nil if the step succeeded.
+    public mutating func stepEnded(_ error: ConnectError?, now: Instant) {
+        if case .poll(_, let takesRecords) = currentStep {
+            // The agenda is not empty if the poll has returned a rebalance.
+            (lastPoll, isPutDue) = (now, takesRecords && agenda.isEmpty)
+        }
+        if case .close(let partitions) = currentStep {
+            forgetPositions(of: partitions)
+            assignment.removeAll(where: partitions.contains)
+        }
+        guard let error else {
+            if case .put = currentStep { acceptBatch() }
+            return
+        }
+        switch currentStep {
+        case .put where error.isRetriable:
+            retryAt = now + (requestedBackoff.take() ?? .taskRetryBackoff(failures: putFailures))
+            putFailures += 1
+            doNext([.warn("putFailed", error)])
+        case .preCommit where error.isRetriable:
+            // The task may have lost its buffered records, so the consumer rewinds to the last safe offsets.
+            requestedSeeks.merge(positions.mapValues(\.safe)) { requested, _ in requested }
+            doNext([.warn("preCommitFailed", error)])
+        case .flushDeadLetters where error.isRetriable:
+            safeOffsets = [:]
+            doNext([.warn("offsetCommitFailed", error)])
+        case _ where isShuttingDown:
+            safeOffsets = [:]
+            if error.kind != .interrupted { doNext([.warn("finalCommitFailed", error)]) }
+        case _: shutDown(error)
+        }
+    }
+
+    private mutating func acceptBatch() {
+        for index in batch.indices
+        where index == batch.count - 1 || batch[index + 1].partition != batch[index].partition {
+            positions[SinkPartition(batch[index].partition)]?.consumed =
+                batch[index].offset.rawValue + 1
+        }
+        (batch, convertedRecords, putFailures) = ([], [], 0)
+    }
+
+    // MARK: Decisions
+
+    public mutating func nextStep(_ signals: TaskStopSignals, now: Instant) -> Step {
+        while true {
+            if agenda.isEmpty, signals.isStopRequested { shutDown(nil) }
+            switch agenda.isEmpty ? .step(.beginIteration) : agenda.removeFirst() {
+            case .step(let step):
+                currentStep = step
+                return step
+            case .applyTaskRequests: applyTaskRequests()
+            case .pollOrPut(let isPaused):
+                if !signals.isStopRequested { pollOrPut(isPaused: isPaused, now: now) }
+            case .putBatch where !signals.hasSessionExpired: doNext([.put(convertedRecords)])
+            case .putBatch:
+                guard !signals.isStopRequested else { continue }
+                agenda = [.step(.sleep(TaskStopSignals.sessionCheckInterval)), .putBatch] + agenda
+            case .preCommit(let partitions):
+                var current: Offsets = [:]
+                for partition in partitions { current[partition] = positions[partition]?.consumed }
+                if !current.isEmpty, !signals.isAbandoned { doNext([.preCommit(current)]) }
+            case .commitSafeOffsets:
+                for (partition, offset) in safeOffsets { positions[partition]?.safe = offset }
+                guard !safeOffsets.isEmpty, !signals.isAbandoned else { continue }
+                // The next owner of a released partition must see the commit.
+                doNext([.commit(safeOffsets, waitsForResponse: pendingClose != nil)])
+            case .releaseAllPartitions: agenda = release(assignment, commits: true) + agenda
+            }
+        }
+    }
+
+    /// The consumer is also polled while records are pending or the task is paused, so that it stays in its group.
+    private mutating func pollOrPut(isPaused: Bool, now: Instant) {
+        let mayPut = !isPaused && now >= retryAt
+        let hasRecords = !fetchedRecords.isEmpty || !batch.isEmpty
+        let wasPolled =
+            exchange(&isPutDue, with: false) || (hasRecords && now - lastPoll < Self.pollInterval)
+        guard mayPut, wasPolled else {
+            let wait =
+                isPaused || (mayPut && !hasRecords) ? Self.pollInterval : max(retryAt - now, .zero)
+            return doNext([
+                .poll(timeout: min(wait, Self.pollInterval), takesRecords: mayPut && !hasRecords)
+            ])
+        }
+        agenda.insert(.putBatch, at: 0)
+        guard batch.isEmpty, hasRecords else { return }
+        batch = Array(fetchedRecords.prefix(batchSize))
+        fetchedRecords.removeFirst(batch.count)
+        doNext([.convert(batch)])
+    }
+
+    /// Performs the seeks and pauses that the task has requested.
+    private mutating func applyTaskRequests() {
+        var seeks = exchange(&requestedSeeks, with: [:]).filter {
+            $0.value >= 0 && assignment.contains($0.key)
+        }
+        for (partition, offset) in seeks {
+            positions[partition] = Position(consumed: offset, safe: offset)
+        }
+        let pauses = exchange(&requestedPauses, with: [])
+        // The records that were fetched before a pause are discarded, and fetched again after the pause.
+        for partition in pauses.filter(\.isPaused).flatMap(\.partitions) {
+            seeks[partition] = positions[partition]?.consumed
+            positions[partition]?.nextFetched = nil
+        }
+        if !seeks.isEmpty {
+            discardRecords(of: Set(seeks.keys))
+            doNext([.seek(seeks)])
+        }
+        doNext(pauses.map { .setPaused($0.partitions, $0.isPaused) })
+    }
+
+    /// Drops the records of these partitions that the task has not accepted yet.
+    private mutating func discardRecords(of partitions: Set<SinkPartition>) {
+        fetchedRecords.removeAll { partitions.contains(SinkPartition($0.partition)) }
+        batch.removeAll { partitions.contains(SinkPartition($0.partition)) }
+        convertedRecords.removeAll { partitions.contains($0.origin) }
+    }
+
+    private func release(_ partitions: [SinkPartition], commits: Bool) -> [Work] {
+        let released = Set(partitions).intersection(assignment).sorted()
+        guard !released.isEmpty else { return [] }
+        return (commits ? [.preCommit(released)] : []) + [.step(.close(released))]
+    }
+
+    /// The `close` step of the release that is in progress, or nil if no partitions are being released.
+    private var pendingClose: Work? {
+        agenda.first { if case .step(.close) = $0 { true } else { false } }
+    }
+
+    /// Replaces the agenda with the final commit. Partitions whose commit has just failed are closed without a retry.
+    private mutating func shutDown(_ error: ConnectError?) {
+        isShuttingDown = true
+        agenda = (pendingClose.map { [$0] } ?? []) + [.releaseAllPartitions, .step(.finish(error))]
+    }
+
+    private mutating func doNext(_ steps: [Step]) { agenda = steps.map(Work.step) + agenda }
+}
+
+extension SinkPartition {
+    package init(_ partition: TopicPartition) {
+        self.init(topic: partition.topic.text, partition: partition.partition)
+    }
+}
+
+extension TopicPartition {
+    package init(_ partition: SinkPartition) {
+        self.init(Identifier(partition.topic), partition.partition)
+    }
+}

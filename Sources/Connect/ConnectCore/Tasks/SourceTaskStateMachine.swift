@@ -1,0 +1,262 @@
+public import ConnectAPI
+public import Model
+
+/// The events at which an exactly-once source task commits its transaction (`transaction.boundary`, KIP-618).
+public enum TransactionBoundary: String, CaseIterable, Sendable {
+    case poll, interval, connector
+}
+
+/// The state machine of a source task's loop. It makes the decisions of Kafka's `WorkerSourceTask` and
+/// `ExactlyOnceWorkerSourceTask`: when to poll, retry, commit and stop.
+///
+/// The driver calls `nextStep`, performs the step, and calls `stepEnded`, until the step is `finish`. An offset is
+/// stored only when Kafka has all records up to that offset. With exactly-once support, offsets are written in the
+/// same transaction as their records.
+public struct SourceTaskStateMachine: Sendable {
+    public typealias Offsets = [SourcePartition: SourceOffset]
+
+    public enum Step: Hashable, Sendable {
+        /// Asks the leader to fence the producers of the connector's earlier tasks (KIP-618).
+        case fenceEarlierTasks
+        case initializeProducer
+        /// Fails if the config topic contains a newer configuration of the task.
+        case checkTaskIsCurrent
+        /// Reads the stored offsets and creates the connector's task.
+        case startTask
+        /// Calls `iterationBegan`.
+        case beginIteration
+        /// Polls the task and calls `polled`. The driver skips the poll if the producer stays full for about a second.
+        case poll
+        /// Calls the task's `keepAlive`, and waits for at most this long for the task to be resumed or stopped.
+        case waitWhilePaused(Duration)
+        /// Waits for this long, or until a stop is requested.
+        case sleep(Duration)
+        /// Transforms and serializes at least one of these records, starting with the first, and calls `converted`.
+        case convert(ArraySlice<SourceRecord>)
+        /// Passes the converted records to the producer, with the offsets that they make committable.
+        case submit(Offsets)
+        /// Waits until the producer can accept more records, or until a stop is requested.
+        case waitForCapacity
+        /// Passes the acknowledged records to the task's `commitRecord`.
+        case confirmRecords(wereAborted: Bool)
+        /// Calls `offsetsBecameCommittable` with the offsets whose records Kafka has acknowledged.
+        case collectCommittableOffsets
+        /// Writes offsets to the offset store, outside any transaction.
+        case storeOffsets(Offsets)
+        /// Passes durably stored offsets to the task's `commit`.
+        case confirmOffsets(Offsets)
+        case beginTransaction
+        /// Passes the records that store these offsets to the transactional producer.
+        case submitOffsets(Offsets)
+        /// Waits until Kafka has acknowledged all submitted records, or fails when the task is abandoned.
+        case flush
+        case commitTransaction
+        case abortTransaction
+        /// Waits for the submitted records for a part of the shutdown timeout.
+        case flushOnShutdown
+        /// Aborts the open transaction, which would block `read_committed` consumers until it timed out.
+        case abortOnShutdown
+        /// Logs an error that does not fail the task, under this event name.
+        case warn(String, ConnectError)
+        /// Stops the task. The error is the cause, or nil if the herder requested the stop.
+        case finish(ConnectError?)
+    }
+
+    /// An entry of the agenda. Each case other than `step` becomes steps when it is first in the agenda.
+    private enum Work {
+        case step(Step)
+        case send(ArraySlice<SourceRecord>)
+        case commit
+        case storeCommittableOffsets
+        case abort
+        case finish
+    }
+
+    /// The maximum number of attempts to fence earlier tasks, which can fail during a rebalance.
+    private static let fencingAttemptsMax = 8
+
+    /// Nil if the task does not use transactions.
+    public let boundary: TransactionBoundary?
+    /// The time at which the latest commit began.
+    public private(set) var lastCommit: Instant
+    private let commitInterval: Duration
+    private var agenda: [Work]
+    private var currentStep = Step.beginIteration
+    private var currentStepStart = Instant.zero
+    private var hasStarted = false
+    /// The number of consecutive failures of fencing or of `poll`.
+    private var failures = 0
+    /// The boundaries that the task has requested during the current poll.
+    private var requestedBoundaries: [(index: Int?, commits: Bool)] = []
+    /// The offsets of the open transaction, or the committable offsets that are not stored yet.
+    private var unstoredOffsets: Offsets = [:]
+    private var isTransactionOpen = false
+    private var isShuttingDown = false
+    private var failure: ConnectError?
+
+    public init(boundary: TransactionBoundary?, commitInterval: Duration, now: Instant) {
+        (self.boundary, self.commitInterval, lastCommit) = (boundary, commitInterval, now)
+        let fencing: [Step] = [.fenceEarlierTasks, .initializeProducer, .checkTaskIsCurrent]
+        agenda = ((boundary == nil ? [] : fencing) + [.startTask]).map(Work.step)
+    }
+
+    // MARK: Results of steps
+
+    public mutating func iterationBegan(isPaused: Bool, isCommitRequested: Bool, now: Instant) {
+        let isCommitDue = isCommitRequested || now - lastCommit >= commitInterval
+        if boundary == nil { agenda.append(.step(.confirmRecords(wereAborted: false))) }
+        switch boundary {
+        case nil: if isCommitDue { agenda.append(.commit) }
+        case .interval: if isCommitDue || isPaused { agenda.append(.commit) }
+        case .poll, .connector: break
+        }
+        let pause = min(.seconds(1), max(commitInterval, .milliseconds(10)))
+        agenda.append(.step(isPaused ? .waitWhilePaused(pause) : .poll))
+    }
+
+    /// Ends the transaction after the record at `index` of the current poll, or after the whole poll if `index` is nil.
+    public mutating func requestBoundary(afterRecordAt index: Int?, commits: Bool) {
+        requestedBoundaries.append((index, commits))
+    }
+
+    public mutating func polled(_ records: [SourceRecord], now: Instant) {
+        failures = 0
+        let boundaries = exchange(&requestedBoundaries, with: []).map { index, commits in
+            (end: min(max(index ?? .max, -1), records.count - 1) + 1, commits: commits)
+        }
+        var start = 0
+        for (end, commits) in boundaries.sorted(by: { $0.end < $1.end }) {
+            // As in Kafka, the offsets of aborted records are committed, so that the task does not read them again.
+            agenda += [.send(records[start..<end])] + (commits ? [] : [.abort]) + [.commit]
+            start = end
+        }
+        agenda.append(.send(records[start...]))
+        if boundary == .poll { agenda.append(.commit) }
+        // A task whose poll does not block must not occupy a processor.
+        if records.isEmpty, now - currentStepStart < .milliseconds(1) {
+            agenda.append(.step(.sleep(.milliseconds(5))))
+        }
+    }
+
+    /// Handles the conversion of the first `count` records of a `convert` step.
+    ///
+    /// - Parameter hasOutput: False if all these records were filtered out or skipped.
+    public mutating func converted(count: Int, hasOutput: Bool) {
+        guard case .convert(let records) = currentStep else {
+            preconditionFailure("The current step must be a conversion.")
+        }
+        var offsets: Offsets = [:]
+        for record in records.prefix(count) {
+            if let offset = record.sourceOffset { offsets[record.sourcePartition] = offset }
+        }
+        if count < records.count {
+            agenda = [.step(.waitForCapacity), .send(records.dropFirst(count))] + agenda
+        }
+        guard boundary != nil else { return doNext([.submit(offsets)]) }
+        unstoredOffsets.merge(offsets) { $1 }
+        doNext((hasOutput && !isTransactionOpen ? [.beginTransaction] : []) + [.submit([:])])
+    }
+
+    public mutating func offsetsBecameCommittable(_ offsets: Offsets) {
+        unstoredOffsets.merge(offsets) { $1 }
+    }
+
+    /// Handles the end of the current step. `error` is nil if the step succeeded.
+    public mutating func stepEnded(_ error: ConnectError?) {
+        if let error { return stepFailed(error) }
+        if currentStep == .startTask { (hasStarted, failures) = (true, 0) }
+        if currentStep == .beginTransaction { isTransactionOpen = true }
+        if [.commitTransaction, .abortTransaction].contains(currentStep) {
+            isTransactionOpen = false
+        }
+        if case .storeOffsets(let offsets) = currentStep { doNext([.confirmOffsets(offsets)]) }
+    }
+
+    private mutating func stepFailed(_ error: ConnectError) {
+        // The requested boundaries refer to records that the failed poll has not returned.
+        requestedBoundaries = []
+        let isInterruption = error.kind == .interrupted
+        switch currentStep {
+        case .fenceEarlierTasks
+        where error.kind == .failed && failures + 1 < Self.fencingAttemptsMax:
+            failures += 1
+            let delay = Duration.milliseconds(100).doubled(failures, upTo: .seconds(2))
+            doNext([.sleep(delay), .fenceEarlierTasks])
+        case .poll where error.isRetriable:
+            doNext([.warn("pollFailed", error), .sleep(.taskRetryBackoff(failures: failures))])
+            failures += 1
+        // The offsets stay in `unstoredOffsets`, so the next commit includes them.
+        case .storeOffsets where error.isRetriable: doNext([.warn("offsetCommitFailed", error)])
+        case .confirmOffsets where error.isRetriable: doNext([.warn("taskCommitFailed", error)])
+        case .confirmOffsets where isInterruption: break
+        case .flushOnShutdown: doNext([.warn("flushFailed", error)])
+        case .abortOnShutdown: doNext([.warn("transactionAbortFailed", error)])
+        case _ where isShuttingDown:
+            // A failed final commit is only logged, because the next run of the task repeats the records.
+            agenda = (isInterruption ? [] : [.step(.warn("finalCommitFailed", error))]) + [.finish]
+        case _: shutDown(error, isBetweenPolls: currentStep == .poll && isInterruption)
+        }
+    }
+
+    // MARK: Decisions
+
+    public mutating func nextStep(_ signals: TaskStopSignals, now: Instant) -> Step {
+        while true {
+            if agenda.isEmpty, signals.isStopRequested { shutDown(nil, isBetweenPolls: true) }
+            switch agenda.isEmpty ? .step(.beginIteration) : agenda.removeFirst() {
+            case .step(.commitTransaction) where signals.isAbandoned:
+                if isShuttingDown { agenda = [.finish] } else { shutDown(.interrupted) }
+            case .step(let step):
+                if case .confirmOffsets = step { unstoredOffsets = [:] }
+                (currentStep, currentStepStart) = (step, now)
+                return step
+            case .send(let records): send(records, signals)
+            case .commit: commit(now: now)
+            case .storeCommittableOffsets:
+                guard !unstoredOffsets.isEmpty, !signals.isAbandoned else { continue }
+                doNext([.storeOffsets(unstoredOffsets)])
+            case .abort:
+                guard isTransactionOpen else { continue }
+                doNext([.flush, .abortTransaction, .confirmRecords(wereAborted: true)])
+            case .finish: doNext((isTransactionOpen ? [.abortOnShutdown] : []) + [.finish(failure)])
+            }
+        }
+    }
+
+    /// A task that is stopping still sends the rest of its poll, because the poll's offset may be on the last record.
+    private mutating func send(_ records: ArraySlice<SourceRecord>, _ signals: TaskStopSignals) {
+        guard !records.isEmpty else { return }
+        guard signals.hasSessionExpired else { return doNext([.convert(records)]) }
+        guard !signals.isStopRequested else { return shutDown(.interrupted) }
+        agenda = [.step(.sleep(TaskStopSignals.sessionCheckInterval)), .send(records)] + agenda
+    }
+
+    private mutating func commit(now: Instant) {
+        lastCommit = now
+        guard boundary != nil else {
+            return agenda = [.step(.collectCommittableOffsets), .storeCommittableOffsets] + agenda
+        }
+        guard isTransactionOpen || !unstoredOffsets.isEmpty else { return }
+        let steps: [Step] = [
+            .submitOffsets(unstoredOffsets), .flush, .commitTransaction,
+            .confirmRecords(wereAborted: false), .confirmOffsets(unstoredOffsets),
+        ]
+        doNext(isTransactionOpen ? steps : [.beginTransaction] + steps)
+    }
+
+    /// Replaces the agenda with the final commit.
+    ///
+    /// - Parameter isBetweenPolls: Whether all records of the last poll were submitted. Otherwise, a transaction may
+    ///   contain records without their offset, and must not be committed.
+    private mutating func shutDown(_ error: ConnectError?, isBetweenPolls: Bool = false) {
+        (isShuttingDown, failure, agenda) = (true, error, [])
+        if hasStarted, boundary == nil {
+            agenda = [.step(.flushOnShutdown), .step(.confirmRecords(wereAborted: false)), .commit]
+        } else if isBetweenPolls, boundary == .interval {
+            agenda = [.commit]
+        }
+        agenda.append(.finish)
+    }
+
+    private mutating func doNext(_ steps: [Step]) { agenda = steps.map(Work.step) + agenda }
+}
