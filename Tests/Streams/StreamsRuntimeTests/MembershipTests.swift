@@ -34,14 +34,23 @@ private struct Member {
 
     @discardableResult
     mutating func respond(
-        active: [Int32]? = nil, warmup: [Int32] = [], error: ErrorCode = .none, version: Int16 = 0
+        active: [Int32]? = nil, warmup: [Int32] = [], error: ErrorCode = .none, version: Int16 = 0,
+        status: Int8? = nil
     ) -> [MembershipStateMachine.Effect] {
         var response = StreamsGroupHeartbeatResponse()
         (response.errorCode, response.memberEpoch) = (error, 1)
         (response.heartbeatIntervalMs, response.taskOffsetIntervalMs) = (5000, 60_000)
         response.activeTasks = active.map { [.init(subtopologyID: "0", partitions: $0)] }
         response.warmupTasks = active.map { _ in [.init(subtopologyID: "0", partitions: warmup)] }
+        response.status = status.map { [.init(statusCode: $0, statusDetail: "Detail.")] }
         return machine.received(response, version: version, isRetry: false, now: now)
+    }
+}
+
+extension [MembershipStateMachine.Effect] {
+    /// The kind of the error with which these effects stop the instance, or nil if the instance continues.
+    fileprivate var failure: ApplicationError.Kind? {
+        if case .fail(let error) = last { error.kind } else { nil }
     }
 }
 
@@ -108,5 +117,82 @@ struct MembershipTests {
         #expect(leaving.machine.close(leavesGroup: true, stopsApplication: false).isEmpty)
         #expect(try leaving.heartbeat().memberEpoch == -1)
         #expect(leaving.respond() == [.left])
+    }
+
+    @Test
+    func `a demoted task is reported as active until its thread has reopened it as a warm-up task`()
+        throws
+    {
+        var member = try Member()
+        _ = try member.heartbeat()
+        member.respond(active: [], warmup: [0])
+        #expect(try member.heartbeat().activeTasks == nil)
+        member.respond()
+        member.machine.reconciled(version: 2)
+        let report = try member.heartbeat()
+        #expect(report.activeTasks?.isEmpty == true && report.warmupTasks?.first?.partitions == [0])
+    }
+
+    @Test
+    func `the member of a blocked thread leaves the group, and rejoins when the thread runs again`()
+        throws
+    {
+        var member = try Member()
+        #expect(member.machine.threadBlocked() == [.abandonTasks])
+        #expect(try member.heartbeat().memberEpoch == -1)
+        member.respond()
+        #expect(member.machine.nextDeadline == .distantFuture)
+        member.machine.tasksAbandoned()
+        #expect(try member.heartbeat().memberEpoch == 0)
+    }
+
+    @Test func `a member ignores an assignment that arrives after it has started to leave`() throws
+    {
+        var member = try Member()
+        _ = try member.heartbeat()
+        _ = member.machine.close(leavesGroup: true, stopsApplication: false)
+        #expect(member.respond(active: [1]).isEmpty)
+        #expect(try member.heartbeat().memberEpoch == -1)
+    }
+
+    @Test
+    func
+        `a member stays in the group after a retriable heartbeat error, and stops after a fatal error`()
+        throws
+    {
+        let cases: [(ErrorCode, MembershipStateMachine.State, ApplicationError.Kind?)] = [
+            (.coordinatorLoadInProgress, .stable, nil), (.notCoordinator, .stable, nil),
+            (.unknownMemberId, .fenced, nil), (.groupIdNotFound, .fenced, nil),
+            (.groupAuthorizationFailed, .left, .broker), (.invalidRequest, .left, .broker),
+        ]
+        for (code, state, failure) in cases {
+            var member = try Member()
+            _ = try member.heartbeat()
+            let effects = member.respond(error: code)
+            #expect(effects.failure == failure && member.machine.state == state, "\(code.name)")
+        }
+    }
+
+    @Test func `a group status stops the instance at once or after the timeout for that status`()
+        throws
+    {
+        // KIP-1071 defines the status codes, from STALE_TOPOLOGY (0) to ASSIGNMENT_DELAYED (5).
+        let cases: [(status: Int8, failure: ApplicationError.Kind?, seconds: Int)] = [
+            (0, nil, 400), (1, .missingTopics, 30), (2, .incorrectlyPartitionedTopics, 0),
+            (3, .missingTopics, 300), (4, .shutdownRequested, 0), (5, nil, 400),
+        ]
+        for expected in cases {
+            var member = try Member()
+            _ = try member.heartbeat()
+            let start = member.now
+            var failure = member.respond(status: expected.status).failure
+            while failure == nil, member.now - start < .seconds(400) {
+                _ = try member.heartbeat()
+                failure = member.respond(status: expected.status).failure
+            }
+            #expect(
+                failure == expected.failure && member.now - start == .seconds(expected.seconds),
+                "\(expected)")
+        }
     }
 }
