@@ -100,7 +100,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Broker", uses: "HTTP", "KafkaAPIs"),
     ],
     "Sources/Client": [
-        module("ClientCore", uses: "InternalRecords", "Records", "SASL", for: .speed),
+        module("ClientModel", uses: "Records", "SASL", for: .speed),
+        module("ClientCore", uses: "ClientModel", "InternalRecords", for: .speed),
         module("ClientRuntime", uses: "ClientCore", "Ports", "Telemetry", for: .speed),
         module(
             "ClientSetup", uses: "ClientRuntime", "Configuration", "IdentityProviders", "Patterns",

@@ -79,9 +79,16 @@ extension ClientStateMachine {
         consumer?.position(of: partition)
     }
 
-    /// Returns the ID under which a topic in use is fetched, or nil if the metadata has none.
-    package func topicID(of topic: Identifier) -> TopicID? {
-        metadata.topics[topic].flatMap { $0.id == .zero ? nil : $0.id }
+    /// Returns true if the consumer has reported `topicDeleted` for a topic, and the topic is still missing.
+    public func isDeleted(_ topic: Identifier) -> Bool {
+        consumer?.cursors.contains { $0.partition.topic == topic && $0.isTopicDeleted } == true
+    }
+
+    /// Removes and returns the consumer's notices. The driver must call this method before each `take`.
+    public mutating func takeNotices() -> [ConsumerNotice] {
+        guard let notices = consumer?.takeNotices(), !notices.isEmpty else { return [] }
+        hadPollResult = consumer?.hasPollResult == true
+        return notices
     }
 
     /// Returns the end of the readable records according to the last fetch response, or nil if it is not known yet.

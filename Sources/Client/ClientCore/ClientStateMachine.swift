@@ -199,7 +199,8 @@ extension ClientStateMachine {
         network.clusterID = metadata.clusterID
         network.update(nodes: metadata.nodes, now: now)
         group?.metadataChanged(metadata)
-        consumer?.metadataChanged(metadata)
+        consumer?.addSubscribedPartitions(metadata)
+        consumer?.checkTopics(metadata, now: now)
         if let name = metadata.rejectedTopic, let code = metadata.rejection(of: name) {
             let rejection = ClientError.rejected(code, message: "topic '\(name)': \(code.name)")
             consumer?.reportError(rejection)

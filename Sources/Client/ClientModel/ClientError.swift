@@ -31,6 +31,9 @@ public enum ClientError: Error, Hashable, Sendable {
     case recordTooLarge(size: Int, limit: Int)
     /// The partition has no such offset and `auto.offset.reset` is `none`.
     case offsetOutOfRange(TopicPartition, offset: Offset)
+    /// The partition's topic was deleted and created again, and `auto.offset.reset` is `none`. Polls throw this error
+    /// until the application seeks.
+    case topicRecreated(TopicPartition)
     /// A limit on concurrent operations was exceeded. `of` describes what is limited.
     case limitExceeded(limit: Int, of: String)
     /// The request cannot be encoded in the API version that the server supports.
@@ -67,15 +70,19 @@ extension ClientError {
             .unknownPartition, .bufferExhausted, .recordTooLarge, .offsetOutOfRange, .limitExceeded,
             .encodingFailed, .invalidPattern, .missingGroupID, .unacknowledged, .recordNotAcquired,
             .authenticationFailed, .invalidTransactionState, .transactionAbortable,
-            .transactionFatal,
-            .transactionAborted, .cancelled,
-            .closed:
+            .transactionFatal, .transactionAborted, .topicRecreated, .cancelled, .closed:
             false
         }
     }
-}
 
-extension ClientError {
+    /// True if the same operation can succeed later, when the cluster has recovered or the client is less busy.
+    package var isTransient: Bool {
+        switch self {
+        case .timedOut, .limitExceeded, .rejected(.unknownServerError, _): true
+        default: isRetriable
+        }
+    }
+
     /// True if a retry after a backoff may help. False if the cluster was unreachable for the whole timeout, because
     /// the client has already retried during that time.
     package var shouldRetryAfterBackoff: Bool {
@@ -84,9 +91,7 @@ extension ClientError {
         default: true
         }
     }
-}
 
-extension ClientError {
     /// This error, with `unsupportedVersion` replaced by an explanation that the cluster has share groups disabled.
     package var explainingDisabledShareGroups: ClientError { explainingDisabledGroups(of: "share") }
 
@@ -136,6 +141,8 @@ extension ClientError: CustomStringConvertible {
             "the record of \(size) bytes exceeds max.request.size (\(limit))"
         case .offsetOutOfRange(let partition, let offset):
             "partition \(partition) has no offset \(offset.rawValue) and auto.offset.reset is none"
+        case .topicRecreated(let partition):
+            "topic \(partition.topic) was deleted and created again, and auto.offset.reset is none"
         case .limitExceeded(let limit, let what):
             "too many concurrent \(what): the limit is \(limit)"
         case .encodingFailed(let api, let reason): "the \(api) request cannot be encoded: \(reason)"
@@ -175,4 +182,12 @@ extension ClientError: CustomStringConvertible {
         default: code.name
         }
     }
+}
+
+extension Result {
+    /// The value, or nil for a failure.
+    package var value: Success? { if case .success(let value) = self { value } else { nil } }
+
+    /// The error, or nil for a success.
+    package var error: Failure? { if case .failure(let error) = self { error } else { nil } }
 }

@@ -50,5 +50,5 @@ public enum Assignor: String, Hashable, Sendable, CaseIterable {
     case cooperativeSticky = "cooperative-sticky"
 
     /// True if members keep their partitions while they rejoin.
-    var isCooperative: Bool { self == .cooperativeSticky }
+    package var isCooperative: Bool { self == .cooperativeSticky }
 }

@@ -32,10 +32,18 @@ public struct AcknowledgementOutcome: Hashable, Sendable {
     public let ranges: [AcknowledgedRange]
     /// The error, or nil on success. After a failure the records may be redelivered to any member.
     public let failure: ClientError?
+
+    package init(partition: TopicPartition, ranges: [AcknowledgedRange], failure: ClientError?) {
+        (self.partition, self.ranges, self.failure) = (partition, ranges, failure)
+    }
 }
 
 /// A range of consecutive offsets with the same acknowledgement type.
 public struct AcknowledgedRange: Hashable, Sendable {
     public let offsets: ClosedRange<Offset>
     public let type: AcknowledgeType
+
+    package init(offsets: ClosedRange<Offset>, type: AcknowledgeType) {
+        (self.offsets, self.type) = (offsets, type)
+    }
 }

@@ -13,7 +13,7 @@ public enum TransactionOperation: Hashable, Sendable {
     case abort
 
     /// The name of the corresponding method of Kafka's producer, for error messages.
-    var name: String {
+    package var name: String {
         switch self {
         case .initialize: "initTransactions"
         case .sendOffsets: "sendOffsetsToTransaction"

@@ -1,40 +1,48 @@
 internal import ClientCore
 public import Model
 internal import Ports
+internal import Synchronization
 
-/// A client that reads records from manually assigned partitions, or from the partitions that its consumer group
-/// assigns to it. It corresponds to Kafka's `KafkaConsumer`.
-///
-///     let consumer = Consumer(configuration, runtime: runtime)
-///     await consumer.assign([(TopicPartition("orders", 0), .reset(.earliest))])
-///     for try await record in consumer.records { … }
+/// The async face of `LoopConsumer`. It reads records from manually assigned partitions, or from the partitions that
+/// its consumer group assigns to it. It corresponds to Kafka's `KafkaConsumer`.
 ///
 ///     settings.group = GroupConfiguration(id: "billing")
-///     let member = Consumer(configuration, consumer: settings, runtime: runtime)
-///     try await member.subscribe(.topics(["orders"]))
-///     for try await record in member.records { … }
+///     let consumer = Consumer(configuration, consumer: settings, runtime: runtime) { log.warn($0) }
+///     try await consumer.subscribe(.topics(["orders"]))
+///     for record in try await consumer.poll(timeout: .seconds(1)) { … }
 ///
 /// Polling again marks the previously returned records as processed. Auto-commit commits only processed records, and
 /// the consumer does not give up a partition until its returned records are processed. Any task may call the consumer,
 /// but only one poll may be pending at a time. A poll or commit throws `cancelled` if its task is cancelled.
 public final class Consumer: Sendable {
-    fileprivate let consumerRuntime: LoopBound<ConsumerRuntime>
-    fileprivate let unread = UnreadRecords()
+    private let base: LoopBound<LoopConsumer>
+    private let listener: LoopBound<RebalanceListener>
+    private let unread = UnreadRecords()
+    private let closeTimeout: Duration
+    /// The time after which buffered records make way for a poll, or nil without a group.
+    private let pollReminderDelay: Duration?
+    private let pollReminder = Mutex<TimerID?>(nil)
 
+    /// - Parameter onNotice: Called on the event loop during a poll when the consumer skips or repeats records, or has
+    ///   lost its group membership. The caller must report each notice to its user.
     public init(
-        _ configuration: ClientConfiguration,
-        consumer: ConsumerConfiguration = ConsumerConfiguration(), runtime: ClientRuntime
+        _ configuration: ClientConfiguration, consumer: ConsumerConfiguration,
+        runtime: ClientRuntime, onNotice: @escaping @Sendable (ConsumerNotice) -> Void
     ) {
-        consumerRuntime = LoopBound(
-            ConsumerRuntime(configuration, consumer, runtime: runtime), on: runtime.loop)
+        let owned = LoopConsumer(
+            configuration, consumer: consumer, runtime: runtime, onNotice: onNotice)
+        base = LoopBound(owned, on: runtime.loop)
+        listener = LoopBound(RebalanceListener(owned), on: runtime.loop)
+        closeTimeout = consumer.group?.closeTimeout ?? .zero
+        pollReminderDelay = consumer.group.map { min($0.maxPollInterval / 10, .seconds(3)) }
     }
 
     /// Replaces the consumer's assignment with these partitions.
     public func assign(_ assignment: [(partition: TopicPartition, start: StartPosition)]) async {
         let unread = unread.takeFirstOffsets()
-        await onLoop { consumerRuntime in
-            consumerRuntime.driver.rewind(from: unread)
-            consumerRuntime.driver.assign(assignment)
+        await base.value {
+            $0.rewind(from: unread)
+            $0.assign(assignment)
         }
     }
 
@@ -43,8 +51,8 @@ public final class Consumer: Sendable {
     ///
     /// - Throws: `invalidPattern`, `closed`.
     public func subscribeWithoutGroup(_ subscription: Subscription) async throws(ClientError) {
-        try await withDriver { driver throws(ClientError) in
-            try driver.subscribeWithoutGroup(subscription)
+        try await base.value { consumer throws(ClientError) in
+            try consumer.subscribeWithoutGroup(subscription)
         }
     }
 
@@ -52,26 +60,26 @@ public final class Consumer: Sendable {
     @discardableResult
     public func seek(_ partition: TopicPartition, to start: StartPosition) async -> Bool {
         if start != .current { unread.discard(partition) }
-        return await onLoop { $0.driver.seek(partition, to: start) }
+        return await base.value { $0.seek(partition, to: start) }
     }
 
     /// Stops fetching from a partition. Polls still return records that were already fetched. Returns false if the
     /// partition is not assigned.
     @discardableResult
     public func pause(_ partition: TopicPartition) async -> Bool {
-        await onLoop { $0.driver.setPaused(partition, true) }
+        await base.value { $0.setPaused(partition, true) }
     }
 
     /// Resumes fetching from a paused partition. Returns false if the partition is not assigned.
     @discardableResult
     public func resume(_ partition: TopicPartition) async -> Bool {
-        await onLoop { $0.driver.setPaused(partition, false) }
+        await base.value { $0.setPaused(partition, false) }
     }
 
     /// Returns the offset of the next record that the consumer will return, or nil if the position is not known yet.
     public func position(of partition: TopicPartition) async -> Offset? {
         if let first = unread.firstOffsets[partition] { return first }
-        return await onLoop { $0.driver.position(of: partition) }
+        return await base.value { $0.position(of: partition) }
     }
 
     /// Returns the next records from any assigned partitions, in offset order within each partition. Returns an empty
@@ -82,7 +90,7 @@ public final class Consumer: Sendable {
 
     /// Like `poll`, but returns one non-empty array per fetched chunk. Decoding stops at a corrupt batch; if records
     /// precede that batch, they are returned and the next poll throws.
-    fileprivate func pollRecordsByChunk(timeout: Duration) async throws(ClientError)
+    private func pollRecordsByChunk(timeout: Duration) async throws(ClientError)
         -> [[ConsumerRecord]]
     {
         let chunks = try await pollChunks(timeout: timeout)
@@ -108,13 +116,7 @@ public final class Consumer: Sendable {
     /// Rewinds the consumer over chunks that the application did not process, starting at offset `next` in the first
     /// chunk. Later polls return these records again, and their offsets are not committed.
     public func rewind(_ chunks: ArraySlice<FetchedChunk>, from next: Offset) async {
-        guard let first = chunks.first else { return }
-        var offsets = [first.partition: next]
-        for chunk in chunks.dropFirst() where offsets[chunk.partition] == nil {
-            offsets[chunk.partition] = chunk.firstOffset
-        }
-        let found = offsets
-        await onLoop { $0.driver.rewind(from: found) }
+        await base.value { $0.rewind(chunks, from: next) }
     }
 
     /// Like `poll`, but returns about `limit` bytes of fetched batches without decoding their records.
@@ -123,11 +125,11 @@ public final class Consumer: Sendable {
     ) async throws(ClientError) -> [FetchedChunk] {
         guard !Task.isCancelled else { throw .cancelled }
         let unread = unread.takeFirstOffsets()
-        return try await consumerRuntime.perform(
-            { consumerRuntime, result in
-                if !unread.isEmpty { consumerRuntime.driver.rewind(from: unread) }
-                consumerRuntime.poll(atMost: limit, timeout: timeout) { result.resolve($0) }
-            }, interrupt: { consumerRuntime, _ in consumerRuntime.cancelPoll() }
+        return try await base.perform(
+            { consumer, result in
+                if !unread.isEmpty { consumer.rewind(from: unread) }
+                consumer.poll(atMost: limit, timeout: timeout) { result.resolve($0) }
+            }, interrupt: { consumer, _ in consumer.endPoll(with: .cancelled) }
         ).get()
     }
 
@@ -135,9 +137,19 @@ public final class Consumer: Sendable {
     package func nextBufferedRecord() -> ConsumerRecord? { unread.next() }
 
     /// Waits for records that `nextBufferedRecord` then returns. The buffer may still be empty afterwards.
+    ///
+    /// The buffer expires after `pollReminderDelay`. A slow application then polls before it has processed all buffered
+    /// records, so that commits and rebalances proceed and `max.poll.interval.ms` applies to a single record.
     package func pollIntoBuffer() async throws(ClientError) {
         let generation = unread.fill(with: try await pollRecordsByChunk(timeout: .seconds(60)))
-        consumerRuntime.post { [unread] in $0.schedulePollReminder { unread.expire(generation) } }
+        guard let pollReminderDelay else { return }
+        base.post { [self] consumer in
+            let loop = consumer.loop
+            let timer = loop.scheduleTimer(at: loop.now + pollReminderDelay) { [unread] in
+                unread.expire(generation)
+            }
+            pollReminder.withLock { exchange(&$0, with: timer) }.map(loop.cancelTimer)
+        }
     }
 
     /// Sets whether the last record from the buffer counts as processed. If not, the next poll or `close` rewinds to
@@ -147,37 +159,17 @@ public final class Consumer: Sendable {
     /// Closes the consumer. A group member first commits its offsets and leaves the group. A pending poll fails.
     public func close() async {
         let unread = unread.takeFirstOffsets()
-        await withCheckedContinuation { continuation in
-            consumerRuntime.post { consumerRuntime in
-                consumerRuntime.driver.rewind(from: unread)
-                consumerRuntime.close { continuation.resume() }
-            }
+        await base.completion { [closeTimeout] consumer, done in
+            consumer.rewind(from: unread)
+            consumer.close(within: closeTimeout, then: done)
         }
+        await listener.value { $0.close() }
     }
 
     /// Makes pending and future polls fail with `closed`, so that the polling task can finish its work and close the
     /// consumer. If the consumer is already closing, the close completes immediately.
-    public func interrupt() { consumerRuntime.post { $0.interrupt() } }
+    public func interrupt() { base.post { $0.interrupt() } }
 
-    fileprivate func withDriver(
-        _ body: @escaping @Sendable (ClientDriver) throws(ClientError) -> Void
-    ) async throws(ClientError) {
-        let failure = await onLoop { consumerRuntime -> ClientError? in
-            do throws(ClientError) {
-                try body(consumerRuntime.driver)
-                return nil
-            } catch { return error }
-        }
-        if let failure { throw failure }
-    }
-
-    fileprivate func onLoop<R: Sendable>(
-        _ body: @escaping @Sendable (ConsumerRuntime) -> R
-    ) async -> R {
-        await withCheckedContinuation { continuation in
-            consumerRuntime.post { continuation.resume(returning: body($0)) }
-        }
-    }
 }
 
 // MARK: - Groups
@@ -190,35 +182,20 @@ extension Consumer {
     ///
     /// - Throws: `missingGroupID`, `invalidPattern`, `closed`. `poll` throws the errors that the coordinator returns.
     public func subscribe(_ subscription: Subscription) async throws(ClientError) {
-        try await withDriver { driver throws(ClientError) in try driver.subscribe(subscription) }
-    }
-
-    /// Commits offsets, gives up all partitions and leaves the group. The consumer may subscribe again.
-    public func unsubscribe() async {
-        let unread = unread.takeFirstOffsets()
-        await withCheckedContinuation { continuation in
-            consumerRuntime.post { consumerRuntime in
-                consumerRuntime.driver.rewind(from: unread)
-                consumerRuntime.driver.leave { continuation.resume() }
-            }
+        try await base.value { consumer throws(ClientError) in try consumer.subscribe(subscription)
         }
     }
 
     /// The partitions assigned to this consumer, in ascending order.
-    public var assignment: [TopicPartition] { get async { await onLoop { $0.driver.assignment } } }
-
-    /// The consumer's member ID and its generation or member epoch, or nil if it has no group.
-    public var membership: (memberID: Identifier, epoch: Int32)? {
-        get async { await onLoop { $0.driver.membership } }
-    }
+    public var assignment: [TopicPartition] { get async { await base.value { $0.assignment } } }
 
     /// The consumer's identity for a transactional offset commit, or nil if it has no group.
     public var groupMetadata: ConsumerGroupMetadata? {
-        get async { await onLoop { $0.driver.groupMetadata } }
+        get async { await base.value { $0.groupMetadata } }
     }
 
-    /// Commits `offsets`. If `offsets` is nil, commits the position after the records that `poll` has returned or
-    /// `records` has yielded.
+    /// Commits `offsets`. If `offsets` is nil, commits the position after the records that `poll` or
+    /// `nextBufferedRecord` has returned.
     ///
     /// - Throws: `rejected` if the group has rebalanced without this member, `timedOut`.
     public func commit(
@@ -226,20 +203,10 @@ extension Consumer {
         within limit: Duration = defaultOperationTimeout
     ) async throws(ClientError) {
         let unread = unread.firstOffsets
-        let _: Void = try await consumerRuntime.perform { consumerRuntime, result in
-            consumerRuntime.driver.commit(offsets, before: unread, within: limit) { error in
+        let _: Void = try await base.perform { consumer, result in
+            consumer.commit(offsets, before: unread, within: limit) { error in
                 result.resolve(error.map { .failure($0) } ?? .success(()))
             }
-        }
-    }
-
-    /// Commits offsets without waiting for the result, like Kafka's `commitAsync`. A failure is reported as an event in
-    /// `rebalances`.
-    public func commitAsync(_ offsets: [TopicPartition: CommittedOffset]? = nil) {
-        let unread = unread.firstOffsets
-        consumerRuntime.post { consumerRuntime in
-            consumerRuntime.driver.commit(
-                offsets, before: unread, within: Self.defaultOperationTimeout, then: nil)
         }
     }
 
@@ -247,8 +214,8 @@ extension Consumer {
     public func committed(
         _ partitions: [TopicPartition], within limit: Duration = defaultOperationTimeout
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {
-        try await consumerRuntime.perform { consumerRuntime, result in
-            consumerRuntime.driver.committed(partitions, within: limit) { result.resolve($0) }
+        try await base.perform { consumer, result in
+            consumer.committed(partitions, within: limit) { result.resolve($0) }
         }
     }
 
@@ -272,49 +239,16 @@ extension Consumer {
             fileprivate init(consumer: Consumer) { self.consumer = consumer }
 
             public func next() async -> RebalanceEvent? {
-                await consumer.consumerRuntime.perform(
-                    { consumerRuntime, result in consumerRuntime.nextEvent { result.resolve($0) } },
-                    interrupt: { consumerRuntime, _ in consumerRuntime.stopListening() })
+                await consumer.listener.perform(
+                    { listener, result in listener.next { result.resolve($0) } },
+                    interrupt: { listener, _ in listener.stop() })
             }
 
             public func next(isolation: isolated (any Actor)?) async -> RebalanceEvent? {
                 await next()
             }
 
-            deinit { consumer.consumerRuntime.post { $0.stopListening() } }
-        }
-    }
-}
-
-extension Consumer {
-    /// An unbounded sequence of the consumed records. A new iteration resumes after the last yielded record.
-    public var records: Records { Records(consumer: self) }
-
-    /// An unbounded sequence of records. It ends only by throwing an error, such as `closed`.
-    public struct Records: AsyncSequence, Sendable {
-        public typealias Element = ConsumerRecord
-        public typealias Failure = ClientError
-        fileprivate let consumer: Consumer
-
-        public func makeAsyncIterator() -> Iterator { Iterator(consumer: consumer) }
-
-        public struct Iterator: AsyncIteratorProtocol {
-            fileprivate let consumer: Consumer
-
-            fileprivate init(consumer: Consumer) { self.consumer = consumer }
-
-            public mutating func next() async throws(ClientError) -> ConsumerRecord? {
-                try await next(isolation: nil)
-            }
-
-            public mutating func next(
-                isolation: isolated (any Actor)?
-            ) async throws(ClientError) -> ConsumerRecord? {
-                while true {
-                    if let record = consumer.nextBufferedRecord() { return record }
-                    try await consumer.pollIntoBuffer()
-                }
-            }
+            deinit { consumer.listener.post { $0.stop() } }
         }
     }
 }

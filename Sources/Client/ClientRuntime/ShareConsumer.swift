@@ -1,6 +1,7 @@
 internal import ClientCore
 public import Model
 internal import Ports
+internal import Synchronization
 
 /// A client that reads records as a member of a share group (KIP-932). It corresponds to Kafka's `KafkaShareConsumer`.
 /// Members consume from the same partitions. Each record is acquired by one member at a time, and is redelivered if it
@@ -15,13 +16,24 @@ internal import Ports
 /// In implicit mode, each poll accepts the records of the previous poll. In explicit mode, the application must call
 /// `acknowledge` for each record first. Any task may call the consumer, but only one poll may be pending at a time.
 public final class ShareConsumer: Sendable {
-    private let shareRuntime: LoopBound<ShareConsumerRuntime>
+    /// The maximum number of retained acknowledgement results. At the limit, the older half is dropped.
+    private static let outcomesMax = 10_000
+
+    private let base: LoopBound<LoopShareConsumer>
+    /// The collected acknowledgement results, or nil before the first call of `takeOutcomes`.
+    private let outcomes = Mutex<[AcknowledgementOutcome]?>(nil)
 
     public init(
         _ configuration: ClientConfiguration, share: ShareConfiguration, runtime: ClientRuntime
     ) {
-        shareRuntime = LoopBound(
-            ShareConsumerRuntime(configuration, share, runtime: runtime), on: runtime.loop)
+        let consumer = LoopShareConsumer(configuration, share: share, runtime: runtime)
+        base = LoopBound(consumer, on: runtime.loop)
+        consumer.onAcknowledged = { [weak self] outcome in
+            self?.outcomes.withLock {
+                if $0?.count == Self.outcomesMax { $0?.removeFirst(Self.outcomesMax / 2) }
+                $0?.append(outcome)
+            }
+        }
     }
 
     /// Joins the group with a subscription to these topics, or replaces the current subscription. `poll` throws the
@@ -29,8 +41,7 @@ public final class ShareConsumer: Sendable {
     ///
     /// - Throws: `closed`.
     public func subscribe(_ topics: [Identifier]) async throws(ClientError) {
-        try await withDriver { driver throws(ClientError) in try driver.subscribeShareGroup(topics)
-        }
+        try await base.value { consumer throws(ClientError) in try consumer.subscribe(topics) }
     }
 
     /// Returns up to `max.poll.records` records, or an empty array if none arrive within `timeout`.
@@ -38,9 +49,9 @@ public final class ShareConsumer: Sendable {
     /// - Throws: `unacknowledged` in explicit mode, or an error returned by the coordinator or a partition leader.
     public func poll(timeout: Duration) async throws(ClientError) -> [ShareRecord] {
         guard !Task.isCancelled else { throw .cancelled }
-        return try await shareRuntime.perform(
-            { shareRuntime, result in shareRuntime.poll(timeout: timeout) { result.resolve($0) } },
-            interrupt: { shareRuntime, _ in shareRuntime.cancelPoll() }
+        return try await base.perform(
+            { consumer, result in consumer.poll(timeout: timeout) { result.resolve($0) } },
+            interrupt: { consumer, _ in consumer.cancelPoll() }
         ).get()
     }
 
@@ -58,10 +69,8 @@ public final class ShareConsumer: Sendable {
     public func acknowledge(
         _ records: [(record: ShareRecord, type: AcknowledgeType)]
     ) async throws(ClientError) {
-        try await withDriver { driver throws(ClientError) in
-            for (shared, type) in records {
-                try driver.acknowledge(shared.record.partition, shared.record.offset, type)
-            }
+        try await base.value { consumer throws(ClientError) in
+            for (record, type) in records { try consumer.acknowledge(record, as: type) }
         }
     }
 
@@ -71,50 +80,32 @@ public final class ShareConsumer: Sendable {
     public func commit(
         within limit: Duration = Consumer.defaultOperationTimeout
     ) async -> [AcknowledgementOutcome] {
-        await shareRuntime.perform(
-            { shareRuntime, result in
-                shareRuntime.driver.commitAcknowledgements(within: limit) { result.resolve($0) }
+        await base.perform(
+            { consumer, result in
+                consumer.commit(within: limit) { result.resolve($0) }
             }, interrupt: { $1.resolve([]) })
     }
 
     /// Sends the pending acknowledgements without waiting for their results, which `takeOutcomes` returns later.
     public func commitAsync() {
-        shareRuntime.post {
-            $0.driver.commitAcknowledgements(within: Consumer.defaultOperationTimeout) { _ in }
+        base.post {
+            $0.commit(within: Consumer.defaultOperationTimeout) { _ in }
         }
     }
 
     /// Returns the acknowledgement results since the previous call. The consumer starts collecting results at the first
     /// call.
     public func takeOutcomes() async -> [AcknowledgementOutcome] {
-        await withCheckedContinuation { continuation in
-            shareRuntime.post { continuation.resume(returning: $0.takeOutcomes()) }
-        }
+        await base.value { [self] _ in outcomes.withLock { exchange(&$0, with: []) ?? [] } }
     }
 
     /// Makes pending and future polls fail with `closed`, so that the polling task can close the consumer.
-    public func interrupt() { shareRuntime.post { $0.interrupt() } }
+    public func interrupt() { base.post { $0.interrupt() } }
 
     /// Sends the pending acknowledgements, releases all other acquired records and leaves the group. A pending poll
     /// fails.
     public func close() async {
-        await withCheckedContinuation { continuation in
-            shareRuntime.post { $0.close { continuation.resume() } }
-        }
+        await base.completion { $0.close(then: $1) }
     }
 
-    private func withDriver(
-        _ body: @escaping @Sendable (ClientDriver) throws(ClientError) -> Void
-    ) async throws(ClientError) {
-        let failure = await withCheckedContinuation {
-            (continuation: CheckedContinuation<ClientError?, Never>) in
-            shareRuntime.post { shareRuntime in
-                do throws(ClientError) {
-                    try body(shareRuntime.driver)
-                    continuation.resume(returning: nil)
-                } catch { continuation.resume(returning: error) }
-            }
-        }
-        if let failure { throw failure }
-    }
 }

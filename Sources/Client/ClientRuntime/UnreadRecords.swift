@@ -2,7 +2,7 @@ internal import ClientCore
 internal import Model
 internal import Synchronization
 
-/// A buffer of polled records that `Consumer.records` has not yielded yet. The application has not seen these records,
+/// A buffer of polled records that the application has not requested yet. The application has not seen these records,
 /// so their offsets must not be committed.
 final class UnreadRecords: Sendable {
     private struct State {

@@ -26,8 +26,8 @@ public struct KafkaClient: Sendable {
         self.configuration = try ResolvedConfiguration(configuration)
     }
 
-    /// A message for each setting that the client ignores, such as a misspelled property. The library prints nothing,
-    /// so log these messages at startup.
+    /// A message for each setting that the client ignores, such as a misspelled property. The library does not print
+    /// these messages, so log them at startup.
     public var configurationWarnings: [String] { configuration.warnings }
 
     /// Runs `body` with a producer, and then waits until all its records are delivered.
@@ -80,7 +80,7 @@ public struct KafkaClient: Sendable {
         let consumer = KafkaConsumer(
             configuration.client, try configuration.consumer(group: group),
             deserializer: RecordDeserializer(key: key, value: value),
-            thread: try startThread("kafka-consumer"))
+            thread: try startThread("kafka-consumer"), onWarning: configuration.onWarning)
         return try await withScope(
             { try await body(consumer) },
             close: { didSucceed in

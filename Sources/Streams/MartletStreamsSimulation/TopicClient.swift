@@ -1,4 +1,3 @@
-internal import Bytes
 internal import ClientRuntime
 internal import Model
 internal import Ports
@@ -7,8 +6,6 @@ internal import SimulatedIO
 internal import Simulation
 internal import StreamsCore
 internal import StreamsRuntime
-internal import Wire
-internal import WireMessages
 
 /// The client with which a simulation creates its topics, produces the input and reads the output. Its host has no
 /// faults. The methods that return a result advance virtual time.
@@ -20,9 +17,8 @@ final class TopicClient: @unchecked Sendable {
     private let time: VirtualTime
     private let host: SimulatedClientHost
     private let groupID: String
-    private lazy var cluster = ClusterClient(
-        host.configuration, groupID: groupID, runtime: host.runtime)
-    private lazy var producer = makeProducer()
+    private lazy var cluster = LoopAdmin.forStreams(host.configuration, runtime: host.runtime)
+    private lazy var producer = LoopProducer(host.configuration, runtime: host.runtime)
     private var pendingRecords = 0
     /// The first error from producing the input.
     private(set) var failure: ClientError?
@@ -63,50 +59,20 @@ final class TopicClient: @unchecked Sendable {
     }
 
     func createTopics(_ names: [String], partitions: Int32) throws(ClientError) {
-        var request = CreateTopicsRequest()
-        request.timeoutMs = 10_000
-        request.topics = names.map { name in
-            var topic = CreateTopicsRequest.CreatableTopic()
-            (topic.name, topic.numPartitions, topic.replicationFactor) = (
-                Identifier(name), partitions, 3
-            )
-            return topic
-        }
-        let reply = try wait { [self] in producer.call(OutgoingRequest(request), to: .any, then: $0)
-        }
-        var reader = ByteReader(reply.body)
-        let response: CreateTopicsResponse
-        do {
-            response = try CreateTopicsResponse(from: &reader, version: reply.version)
-        } catch {
-            throw .malformedResponse(api: "CreateTopics", error)
-        }
-        if let topic = response.topics.first(where: { $0.errorCode != .none }) {
-            throw .rejected(topic.errorCode, message: topic.errorMessage)
+        for name in names {
+            let topic = NewTopic(
+                name: Identifier(name), partitionCount: partitions, replicationFactor: 3)
+            _ = try wait { [self] in cluster.createTopic(topic, then: $0) }
         }
     }
 
     // MARK: Input
 
-    private func makeProducer() -> ClientDriver {
-        var configuration = ProducerConfiguration()
-        configuration.bufferBytes = 1 << 40
-        let driver = ClientDriver(
-            host.configuration, producer: configuration, runtime: host.runtime)
-        driver.onDelivery = { [unowned self] report in
-            pendingRecords -= report.tokens.count
-            if case .failed(let error) = report.outcome { failure = failure ?? error }
-        }
-        return driver
-    }
-
     func produce(_ records: [ProducerRecord]) {
         pendingRecords += records.count
         host.runtime.loop.post { [self] in
-            do throws(ClientError) {
-                for record in records { _ = try producer.send(record, token: 0) }
-            } catch {
-                failure = failure ?? error
+            producer.send(records) { [self] error in
+                (pendingRecords, failure) = (pendingRecords - records.count, failure ?? error)
             }
         }
     }
@@ -117,11 +83,11 @@ final class TopicClient: @unchecked Sendable {
 
     /// Returns the high watermarks of all partitions of the topics, or nil if some are not available.
     func endOffsets(of topics: [String]) -> [TopicPartition: Int64]? {
-        guard let leaders = attempt({ [self] in cluster.fetchLeaders(of: topics, then: $0) }),
-            leaders.count == Set(topics).count
+        guard let found = attempt({ [self] in cluster.fetchTopics(topics, then: $0) }),
+            found.count == Set(topics).count
         else { return nil }
-        let partitions = leaders.flatMap { topic, leaders in
-            leaders.indices.map { TopicPartition(Identifier(topic), Int32($0)) }
+        let partitions = found.values.flatMap { topic in
+            topic.partitions.map { TopicPartition(topic.name, $0.partition) }
         }
         let ends = attempt { [self] in cluster.fetchEndOffsets(of: partitions, then: $0) }
         return ends?.count == partitions.count ? ends : nil
@@ -131,7 +97,9 @@ final class TopicClient: @unchecked Sendable {
     func isConsumed(_ topics: [String]) -> Bool {
         guard let before = endOffsets(of: topics),
             let committed = attempt({ [self] in
-                cluster.fetchCommittedOffsets(of: before.keys.sorted(), then: $0)
+                cluster.committedOffsets(
+                    of: Identifier(groupID), partitions: before.keys.sorted(), requireStable: true,
+                    then: $0)
             })
         else { return false }
         // A commit can add records to a repartition topic, so the end offsets must not have changed since.
@@ -145,16 +113,15 @@ final class TopicClient: @unchecked Sendable {
         try wait { [host] (done: @escaping (Result<Void, ClientError>) -> Void) in
             var configuration = ConsumerConfiguration()
             configuration.isolationLevel = .readCommitted
-            let driver = ClientDriver(
-                host.configuration, consumer: configuration, runtime: host.runtime)
-            driver.assign(ends.keys.sorted().map { ($0, .reset(.earliest)) })
+            let consumer = host.makeConsumer(configuration)
+            consumer.assign(ends.keys.sorted().map { ($0, .reset(.earliest)) })
             func poll() {
                 do throws(ClientError) {
-                    chunks += try driver.take()
+                    chunks += try consumer.take()
                 } catch {
                     return done(.failure(error))
                 }
-                if ends.allSatisfy({ driver.position(of: $0)?.rawValue ?? -1 >= $1 }) {
+                if ends.allSatisfy({ consumer.position(of: $0)?.rawValue ?? -1 >= $1 }) {
                     return done(.success(()))
                 }
                 host.runtime.loop.scheduleTimer(at: host.runtime.loop.now + .milliseconds(20), poll)

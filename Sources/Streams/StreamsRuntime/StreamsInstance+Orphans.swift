@@ -41,14 +41,15 @@ extension StreamsInstance {
     }
 
     /// Passes a diff of the internal topics to `done`, or nil if the topology still uses all of them.
-    private func findOrphanedTopics(_ done: @escaping ClusterClient.Completion<String?>) {
+    private func findOrphanedTopics(_ done: @escaping LoopAdmin.Completion<String?>) {
         let used = Set(
             (plan.merged.changelogTopics + plan.merged.repartitionSourceTopics).map(\.name))
         let inputs = plan.merged.sourceTopics + (plan.global?.sourceTopics ?? [])
-        cluster.fetchInternalTopics { [cluster, id = settings.applicationID] result in
+        cluster.fetchInternalTopics(of: settings.applicationID) {
+            [cluster, id = settings.applicationID] result in
             guard case .success(let previous) = result else { return done(result.map { _ in nil }) }
             if let previous, used.isSuperset(of: previous) { return done(.success(nil)) }
-            cluster.fetchLeaders(of: nil) { result in
+            cluster.fetchTopics(nil) { result in
                 guard case .success(let topics) = result else {
                     return done(result.map { _ in nil })
                 }

@@ -18,7 +18,7 @@ extension StreamsInstance {
 
     private func matchPatterns(since start: Instant, then: @escaping ([Int: [String]]) -> Void) {
         guard isActive else { return }
-        cluster.fetchLeaders(of: nil) { [weak self] result in
+        cluster.fetchTopics(nil) { [weak self] result in
             guard let self, isActive else { return }
             do {
                 let topics = try inputTopics(among: result.get().keys.sorted())

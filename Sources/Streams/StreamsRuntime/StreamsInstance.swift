@@ -47,7 +47,7 @@ package final class StreamsInstance {
     let environment: InstanceEnvironment
     let status: InstanceStatus
     let log: ThrottledLog
-    let cluster: ClusterClient
+    let cluster: LoopAdmin
     /// The threads by index.
     var threads: [Int: ThreadHandle] = [:]
     /// The data that the threads share, or nil until the source patterns are resolved.
@@ -76,8 +76,8 @@ package final class StreamsInstance {
         self.onStopped = onStopped
         log = ThrottledLog(
             prefix: settings.applicationID, output: settings.log, loop: environment.control.loop)
-        cluster = ClusterClient(
-            settings.client("member"), groupID: settings.applicationID, runtime: environment.control
+        cluster = .forStreams(
+            settings.client("member"), runtime: environment.control
         )
     }
 

@@ -14,7 +14,7 @@ struct CoordinatorFailoverTests {
         // SAFETY: The whole simulation runs on a single thread.
         private let host: SimulatedClientHost
         private let topicPartition: TopicPartition
-        private var driver: ClientDriver?
+        private var consumer: LoopConsumer?
         private(set) var committed: [Offset] = []
         private(set) var found: [Offset?] = []
         private(set) var errors: [ClientError] = []
@@ -25,14 +25,13 @@ struct CoordinatorFailoverTests {
             host.run { [self] in
                 var configuration = ConsumerConfiguration()
                 configuration.group = GroupConfiguration(id: "g")
-                driver = ClientDriver(
-                    host.configuration, consumer: configuration, runtime: host.runtime)
+                consumer = host.makeConsumer(configuration)
             }
         }
 
         func commit(_ offset: Offset) {
             host.run { [self] in
-                driver?.commit([topicPartition: CommittedOffset(offset)], within: .seconds(20)) {
+                consumer?.commit([topicPartition: CommittedOffset(offset)], within: .seconds(20)) {
                     [self] in
                     if let error = $0 { errors.append(error) } else { committed.append(offset) }
                 }
@@ -41,7 +40,7 @@ struct CoordinatorFailoverTests {
 
         func lookUp() {
             host.run { [self] in
-                driver?.committed([topicPartition], within: .seconds(20)) { [self] response in
+                consumer?.committed([topicPartition], within: .seconds(20)) { [self] response in
                     switch response {
                     case .success(let offsets): found.append(offsets[topicPartition]?.offset)
                     case .failure(let error): errors.append(error)
@@ -50,7 +49,7 @@ struct CoordinatorFailoverTests {
             }
         }
 
-        func close() { host.run { [self] in driver?.close() } }
+        func close() { host.run { [self] in consumer?.close() } }
     }
 
     @Test(arguments: 1...3)

@@ -38,11 +38,17 @@ extension ConsumerStateMachine {
     ) -> CachedPartitionMetadata? {
         guard metadata.isKnown else { return nil }
         guard let view = metadata.partition(cursor.partition) else {
-            // Do not force a refresh for a subscribed topic that has disappeared. The periodic refresh finds it if it
-            // returns.
-            if grouplessSubscription == nil || metadata.topics[cursor.partition.topic] != nil {
+            // Stop forcing refreshes once a subscribed topic counts as deleted. The periodic refresh finds the topic if
+            // it returns.
+            if grouplessSubscription == nil || !cursor.isTopicDeleted {
                 metadata.requestUpdateWithBackoff()
             }
+            return nil
+        }
+        let topicID = metadata.topics[cursor.partition.topic]?.id
+        guard cursor.topicID == .zero || topicID == .zero || topicID == cursor.topicID else {
+            // The position belongs to another topic with this name. `checkTopics` decides after the next refresh.
+            metadata.requestUpdateWithBackoff()
             return nil
         }
         guard view.leader != .none else {
@@ -66,8 +72,9 @@ extension ConsumerStateMachine {
             }
             guard reset != .none else {
                 guard now >= cursors[index].notBefore else { continue }
-                let missingOffset = ClientError.offsetOutOfRange(
-                    cursors[index].partition, offset: .none)
+                let missingOffset =
+                    cursors[index].missingPositionError
+                    ?? .offsetOutOfRange(cursors[index].partition, offset: .none)
                 fail(index, missingOffset, now: now)
                 continue
             }

@@ -63,7 +63,11 @@ extension ConsumerStateMachine {
                 cursors[index].state = .awaitingOffset(.latest, isInFlight: false)
                 continue
             }
-            cursors[index].seek(to: Offset(max(result.offset, 0)))
+            let start = Offset(max(result.offset, 0))
+            if let lost = cursors[index].lostOffset, lost != start {
+                report(.recordsLost(partition, expected: lost, actual: start))
+            }
+            cursors[index].seek(to: start)
             cursors[index].failures = 0
         }
     }
@@ -147,6 +151,9 @@ extension ConsumerStateMachine {
         guard result.errorCode == .none else {
             return handlePartitionError(result, for: index, metadata: &metadata, now: now)
         }
+        if cursors[index].topicID == .zero {
+            cursors[index].topicID = metadata.topics[cursors[index].partition.topic]?.id ?? .zero
+        }
         // The fetch succeeded, so drop any pending error for this partition.
         failures.removeAll { $0.partition == cursors[index].partition }
         cursors[index].notBefore = .zero
@@ -183,7 +190,9 @@ extension ConsumerStateMachine {
             return fail(
                 index, .offsetOutOfRange(partition, offset: cursors[index].fetchOffset), now: now)
         }
-        let target = min(offset, cursors[index].position)
+        let (partition, position) = (cursors[index].partition, cursors[index].position)
+        let target = min(offset, position)
+        if target < position { report(.recordsLost(partition, expected: position, actual: target)) }
         chunks.removeAll { $0.chunk.partition == cursors[index].partition }
         cursors[index].seek(to: target)
         recomputeBufferedBytes()
@@ -213,7 +222,9 @@ extension ConsumerStateMachine {
             }
             // The buffered records are still valid. Reset the position only after they have been returned.
             guard cursors[index].bufferedBytes == 0 else { return backOff(index, now: now) }
-            return cursors[index].reset(to: configuration.offsetReset)
+            cursors[index].reset(to: configuration.offsetReset)
+            cursors[index].lostOffset = cursors[index].fetchOffset
+            return
         }
         let isTransient = Self.transientErrors.contains(code)
         guard
@@ -267,7 +278,8 @@ extension ConsumerStateMachine {
         cursors[index].bufferedBytes += size
         bufferedBytes += size
         let chunk = FetchedChunk(
-            partition: cursors[index].partition, firstOffset: start, batches: batches,
+            partition: cursors[index].partition, topicID: cursors[index].topicID,
+            firstOffset: start, batches: batches,
             nextOffset: next, lastEpoch: epoch, highWatermark: highWatermark, size: size)
         chunks.append((cursors[index].generation, chunk))
     }

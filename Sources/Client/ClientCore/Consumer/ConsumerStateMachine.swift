@@ -36,6 +36,8 @@ struct ConsumerStateMachine {
     /// The errors that polls will throw, at most one per partition. `partition` is nil if an error is not specific to a
     /// partition.
     var failures: [(partition: TopicPartition?, error: ClientError)] = []
+    /// The notices that the application has not received.
+    var notices: [ConsumerNotice] = []
     var random: PRNG
     private var cursorCount = 0
     /// The topics whose partitions are all read without a group. Set by `subscribeWithoutGroup`.
@@ -73,6 +75,8 @@ struct ConsumerStateMachine {
             switch entry.start {
             case .offset(let offset):
                 return withFreshGeneration(PartitionPosition(entry.partition, at: offset))
+            case .offsetInTopic(let offset, let id):
+                return withFreshGeneration(PartitionPosition(entry.partition, at: offset, in: id))
             case .reset(let reset):
                 return withFreshGeneration(PartitionPosition(entry.partition, at: reset))
             case .current:
@@ -101,12 +105,12 @@ struct ConsumerStateMachine {
         case .topics(let names): for name in names { metadata.addTopic(name) }
         case .pattern: metadata.needsAllTopics = true
         }
-        metadataChanged(metadata)
+        addSubscribedPartitions(metadata)
     }
 
     /// Starts reading the new partitions of topics that were subscribed without a group. A partition that has
     /// disappeared keeps its position, because it may be missing only briefly.
-    mutating func metadataChanged(_ metadata: MetadataCache) {
+    mutating func addSubscribedPartitions(_ metadata: MetadataCache) {
         guard let grouplessSubscription else { return }
         let known = Set(cursors.map(\.partition))
         for name in grouplessSubscription.names(metadata) {
@@ -133,8 +137,12 @@ struct ConsumerStateMachine {
     /// partition is not assigned.
     mutating func seek(_ partition: TopicPartition, to start: StartPosition) -> Bool {
         guard let index = index(of: partition) else { return false }
+        guard cursors[index].state != .topicRecreated else { return true }
         switch start {
         case .offset(let offset): cursors[index].seek(to: offset)
+        case .offsetInTopic(let offset, let id):
+            cursors[index].seek(to: offset)
+            cursors[index].topicID = id
         case .reset(let reset): cursors[index].reset(to: reset)
         case .current: return true
         }
@@ -167,7 +175,7 @@ struct ConsumerStateMachine {
 
     // MARK: Returning records
 
-    var hasPollResult: Bool { !chunks.isEmpty || !failures.isEmpty }
+    var hasPollResult: Bool { !chunks.isEmpty || !failures.isEmpty || !notices.isEmpty }
 
     /// Removes and returns the oldest error whose partition has no buffered records.
     mutating func takeFailure() -> ClientError? {

@@ -5,6 +5,8 @@ public import Records
 /// One partition's data from one fetch response: whole, validated batches without control batches.
 public struct FetchedChunk: Sendable {
     public let partition: TopicPartition
+    /// The ID of the topic from which the batches were fetched, or `.zero` if the cluster reports no topic IDs.
+    public let topicID: TopicID
     /// The first offset to return to the application. The first batch may start earlier; its records below this offset
     /// are skipped.
     public let firstOffset: Offset

@@ -10,6 +10,7 @@ internal import Model
 ///                                                ▲
 ///                                                └─ seek, truncation
 ///
+/// When the topic gets a new ID, any state with a position changes to `topicRecreated`, and then to `awaitingOffset`.
 /// After an error, the state is unchanged and the request is retried after a backoff.
 struct PartitionPosition: Sendable {
     enum State: Hashable, Sendable {
@@ -19,6 +20,9 @@ struct PartitionPosition: Sendable {
         /// flight.
         case awaitingOffset(OffsetReset, isInFlight: Bool)
         case fetching
+        /// The topic was recreated, and the application has not received the notice yet. Seeks have no effect, because
+        /// their offsets refer to the deleted topic.
+        case topicRecreated
     }
 
     let partition: TopicPartition
@@ -55,6 +59,18 @@ struct PartitionPosition: Sendable {
     var logStartOffset = Offset.none
     /// The preferred read replica and the time at which the preference expires (KIP-392).
     var preferredReplica: (node: BrokerID, until: Instant)?
+    /// The ID of the topic to which the position refers, or `.zero` while it is unknown.
+    var topicID = TopicID.zero
+    /// The ID of the deleted topic, and the time until which a broker with stale metadata may still report that ID.
+    var formerTopic: (id: TopicID, until: Instant)?
+    /// The time since which the metadata has lacked the topic.
+    var missingSince: Instant?
+    /// True if the topic has been missing for long enough to count as deleted.
+    var isTopicDeleted = false
+    /// The offset that was out of range, while the consumer looks up its new position.
+    var lostOffset: Offset?
+    /// The error that polls throw while the partition has no position and `auto.offset.reset` is `none`.
+    var missingPositionError: ClientError?
 
     init(_ partition: TopicPartition, at start: OffsetReset) {
         self.partition = partition
@@ -63,7 +79,8 @@ struct PartitionPosition: Sendable {
         position = .none
     }
 
-    init(_ partition: TopicPartition, at offset: Offset) {
+    init(_ partition: TopicPartition, at offset: Offset, in topicID: TopicID = .zero) {
+        self.topicID = topicID
         self.partition = partition
         state = .fetching
         fetchOffset = offset
@@ -80,6 +97,7 @@ struct PartitionPosition: Sendable {
 
     /// Moves the position to `offset`. The leader epoch of the preceding record becomes unknown.
     mutating func seek(to offset: Offset) {
+        (lostOffset, missingPositionError) = (nil, nil)
         generation += 1
         hasReturnedRecords = false
         state = .fetching
@@ -102,6 +120,7 @@ struct PartitionPosition: Sendable {
     }
 
     mutating func reset(to reset: OffsetReset) {
+        (lostOffset, missingPositionError) = (nil, nil)
         generation += 1
         hasReturnedRecords = false
         state = .awaitingOffset(reset, isInFlight: false)

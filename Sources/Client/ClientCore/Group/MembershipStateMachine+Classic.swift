@@ -70,21 +70,16 @@ extension MembershipStateMachine {
         guard let topics, canSend(.join) else { return }
         rebalance = ClassicRebalance()
         rebalance.matched = topics.names(metadata)
-        var request = JoinGroupRequest()
-        request.groupID = configuration.id
-        request.sessionTimeoutMs = Int32(clamping: configuration.sessionTimeout.inMilliseconds)
-        request.rebalanceTimeoutMs = Int32(clamping: configuration.maxPollInterval.inMilliseconds)
-        request.memberID = memberID
-        request.groupInstanceID = configuration.instanceID
-        request.protocolType = "consumer"
-        request.protocols = configuration.assignors.map { assignor in
-            var entry = JoinGroupRequest.JoinGroupRequestProtocol()
-            entry.name = Identifier(assignor.rawValue)
-            entry.metadata = ConsumerProtocol.subscription(
+        let protocols = configuration.assignors.map { assignor in
+            let subscription = ConsumerProtocol.subscription(
                 topics: rebalance.matched, owned: owned, generation: epoch, rack: rack,
                 for: assignor)
-            return entry
+            return (Identifier(assignor.rawValue), subscription)
         }
+        let request = identity.joinRequest(
+            protocolType: "consumer", protocols: protocols,
+            sessionTimeout: configuration.sessionTimeout,
+            rebalanceTimeout: configuration.maxPollInterval)
         phase = .joining
         let lowest: Int16 = configuration.instanceID == nil ? 2 : 5
         let limit = configuration.maxPollInterval + network.configuration.requestTimeout
@@ -181,19 +176,11 @@ extension MembershipStateMachine {
     private mutating func sync(
         _ assignments: [Identifier: [TopicPartition]], _ network: inout NetworkClient, now: Instant
     ) {
-        var request = SyncGroupRequest()
-        request.groupID = configuration.id
-        request.generationID = epoch
-        request.memberID = memberID
-        request.groupInstanceID = configuration.instanceID
-        request.protocolType = "consumer"
-        request.protocolName = rebalance.protocolName
-        request.assignments = assignments.sorted { $0.key < $1.key }.map { member, partitions in
-            var entry = SyncGroupRequest.SyncGroupRequestAssignment()
-            entry.memberID = member
-            entry.assignment = ConsumerProtocol.assignment(partitions)
-            return entry
-        }
+        let request = identity.syncRequest(
+            protocolType: "consumer", protocolName: rebalance.protocolName,
+            assignments: assignments.sorted { $0.key < $1.key }.map {
+                ($0, ConsumerProtocol.assignment($1))
+            })
         phase = .syncing
         let lowest: Int16 = configuration.instanceID == nil ? 0 : 3
         let limit = configuration.maxPollInterval + network.configuration.requestTimeout
@@ -226,11 +213,7 @@ extension MembershipStateMachine {
 
     private mutating func heartbeat(_ network: inout NetworkClient, now: Instant) {
         guard now >= nextHeartbeat, canSend(.heartbeat), epoch >= 0 else { return }
-        var request = HeartbeatRequest()
-        request.groupID = configuration.id
-        request.generationID = epoch
-        request.memberID = memberID
-        request.groupInstanceID = configuration.instanceID
+        let request = identity.heartbeatRequest
         let lowest: Int16 = configuration.instanceID == nil ? 0 : 3
         send(OutgoingRequest(request, versions: lowest...4), .heartbeat, &network, now: now)
     }
@@ -261,10 +244,8 @@ extension MembershipStateMachine {
             case .unsubscribed, .waiting, .preparing, .pollTimedOut, .leaving, .failed: break
             }
         case .unknownMemberId, .illegalGeneration:
-            loseAllPartitions(&consumer, &metadata)
             if code == .unknownMemberId { memberID = "" }
-            guard phase != .leaving else { return }
-            restart(at: now)
+            handleRemoval(code, &consumer, &metadata, now: now)
         case _ where handleCoordinatorError(code, &network, now: now):
             switch phase {
             case .stable, .preparing: nextHeartbeat = now + retry.initial

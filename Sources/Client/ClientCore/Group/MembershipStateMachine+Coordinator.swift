@@ -172,12 +172,8 @@ extension MembershipStateMachine {
         if isClassic {
             // A static member sends no LeaveGroup and stays in the group until its session expires (KIP-345).
             guard configuration.instanceID == nil else { return }
-            var identity = LeaveGroupRequest.MemberIdentity()
-            identity.memberID = memberID
-            identity.reason = phase == .leaving ? "the consumer is closed" : "poll timeout expired"
-            var request = LeaveGroupRequest()
-            request.groupID = configuration.id
-            request.members = [identity]
+            let request = identity.leaveRequest(
+                reason: phase == .leaving ? "the consumer is closed" : "poll timeout expired")
             send(OutgoingRequest(request, versions: 3...5), .leave, &network, now: now)
         } else {
             var request = ConsumerGroupHeartbeatRequest()

@@ -157,9 +157,7 @@ extension MembershipStateMachine {
     ) {
         switch code {
         case .unknownMemberId, .fencedMemberEpoch:
-            loseAllPartitions(&consumer, &metadata)
-            guard phase != .leaving else { return }
-            restart(at: now)
+            handleRemoval(code, &consumer, &metadata, now: now)
         case _ where handleCoordinatorError(code, &network, now: now):
             heartbeatState.needsFullHeartbeat = true
             nextHeartbeat = now + retry.initial

@@ -105,6 +105,12 @@ struct MembershipStateMachine {
 
     var coordinator: CoordinatorDiscovery.State { discovery.state }
 
+    var identity: ConsumerGroupMetadata {
+        ConsumerGroupMetadata(
+            groupID: configuration.id, memberID: memberID, epoch: epoch,
+            instanceID: configuration.instanceID)
+    }
+
     var isClassic: Bool { configuration.groupProtocol == .classic }
 
     /// True if members keep their partitions while the group rebalances.
@@ -256,11 +262,27 @@ extension MembershipStateMachine {
         _ metadata: inout MetadataCache,
         now: Instant
     ) {
+        consumer.report(
+            .leftGroup(configuration.id, .pollIntervalExceeded(configuration.maxPollInterval)))
         loseAllPartitions(&consumer, &metadata)
         sendLeaveRequest(&network, now: now)
         restart(at: now)
         if isClassic, configuration.instanceID == nil { memberID = "" }
         phase = .pollTimedOut
+    }
+
+    /// Gives up all partitions and rejoins, because the coordinator has rejected the member ID or the epoch.
+    mutating func handleRemoval(
+        _ code: ErrorCode, _ consumer: inout ConsumerStateMachine, _ metadata: inout MetadataCache,
+        now: Instant
+    ) {
+        loseAllPartitions(&consumer, &metadata)
+        guard phase != .leaving else { return }
+        if epoch > 0 {
+            consumer.report(
+                .leftGroup(configuration.id, code == .unknownMemberId ? .sessionExpired : .fenced))
+        }
+        restart(at: now)
     }
 
     /// Ends the membership with a fatal error, which the next poll throws.

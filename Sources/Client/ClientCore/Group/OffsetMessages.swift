@@ -24,12 +24,7 @@ extension CommittedOffset {
 extension OffsetFetchRequest {
     /// Converts partitions to the request's topic list, in ascending order.
     package static func topics(of partitions: [TopicPartition]) -> [OffsetFetchRequestTopics] {
-        ConsumerProtocol.byTopic(partitions).map { topic, numbers in
-            var entry = OffsetFetchRequestTopics()
-            entry.name = topic
-            entry.partitionIndexes = numbers
-            return entry
-        }
+        ConsumerProtocol.byTopic(partitions).map { .init(name: $0, partitionIndexes: $1) }
     }
 }
 
@@ -38,20 +33,17 @@ extension OffsetCommitRequest {
     package static func topics(
         of offsets: [TopicPartition: CommittedOffset]
     ) -> [OffsetCommitRequestTopic] {
-        ConsumerProtocol.byTopic(Array(offsets.keys)).map { topic, partitions in
-            var entry = OffsetCommitRequestTopic()
-            entry.name = topic
-            entry.partitions = partitions.map { number in
-                var partition = OffsetCommitRequestPartition()
-                partition.partitionIndex = number
-                if let offset = offsets[TopicPartition(topic, number)] {
-                    partition.committedOffset = offset.offset.rawValue
-                    partition.committedLeaderEpoch = offset.leaderEpoch.rawValue
-                    partition.committedMetadata = offset.metadata
-                }
-                return partition
-            }
-            return entry
+        ConsumerProtocol.byTopic(Array(offsets.keys)).map { topic, numbers in
+            .init(
+                name: topic,
+                partitions: numbers.compactMap { number in
+                    offsets[TopicPartition(topic, number)].map {
+                        .init(
+                            partitionIndex: number, committedOffset: $0.offset.rawValue,
+                            committedLeaderEpoch: $0.leaderEpoch.rawValue,
+                            committedMetadata: $0.metadata)
+                    }
+                })
         }
     }
 }

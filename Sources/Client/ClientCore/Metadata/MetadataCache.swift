@@ -1,6 +1,6 @@
 public import Model
 internal import Wire
-internal import WireMessages
+package import WireMessages
 
 /// The client's cached metadata for one partition.
 public struct CachedPartitionMetadata: Hashable, Sendable {
@@ -166,22 +166,11 @@ struct MetadataCache: Sendable {
             request.endpointType = 2
             return OutgoingRequest(request, versions: 1...2)
         case .brokers:
-            var request = MetadataRequest()
             hasRequestedAllTopics = needsAllTopics
-            if needsAllTopics {
-                request.topics = nil
-                request.allowAutoTopicCreation = false
-                return OutgoingRequest(
-                    request, versions: 4...MetadataRequest.validVersions.upperBound)
-            }
-            request.topics = topicsInUse.sorted().map { name in
-                var topic = MetadataRequest.MetadataRequestTopic()
-                topic.name = name
-                return topic
-            }
-            request.allowAutoTopicCreation = allowsAutoTopicCreation
-            // Version 4 is the first in which a client can disable automatic topic creation.
-            return OutgoingRequest(request, versions: 4...MetadataRequest.validVersions.upperBound)
+            let request = MetadataRequest(
+                names: needsAllTopics ? nil : topicsInUse.sorted(),
+                createsMissingTopics: allowsAutoTopicCreation && !needsAllTopics)
+            return OutgoingRequest(request, versions: MetadataRequest.clientVersions)
         }
     }
 
@@ -354,5 +343,16 @@ extension CachedTopicMetadata {
     func partitionMetadata(of number: Int32) -> CachedPartitionMetadata? {
         guard number >= 0, Int(number) < partitions.count else { return nil }
         return partitions[Int(number)]
+    }
+}
+
+extension MetadataRequest {
+    /// The versions that the client uses. Version 4 is the first that can disable automatic topic creation.
+    package static var clientVersions: ClosedRange<Int16> { 4...validVersions.upperBound }
+
+    /// Creates a request for these topics, or for all topics if `names` is nil.
+    package init(names: [Identifier]?, createsMissingTopics: Bool = false) {
+        self.init(
+            topics: names?.map { .init(name: $0) }, allowAutoTopicCreation: createsMissingTopics)
     }
 }

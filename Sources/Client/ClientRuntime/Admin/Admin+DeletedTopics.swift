@@ -100,15 +100,11 @@ extension Admin {
     /// Gives the brokers up to two seconds to learn of a restored topic, so that the caller's next request finds it.
     private func waitUntilVisible(_ name: Identifier) async {
         guard configuration.endpointType != .controllers else { return }
-        var topic = MetadataRequest.MetadataRequestTopic()
-        topic.name = name
-        var request = MetadataRequest()
-        request.allowAutoTopicCreation = false
-        request.topics = [topic]
+        let request = MetadataRequest(names: [name])
         for _ in 0..<20 {
             do {
                 let response = try await send(
-                    request, versions: 4...MetadataRequest.validVersions.upperBound,
+                    request, versions: MetadataRequest.clientVersions,
                     within: .seconds(2))
                 if response.message.topics.first?.errorCode != .unknownTopicOrPartition { return }
             } catch {
@@ -129,7 +125,7 @@ extension Admin {
         let field = command.field()
         return try await retrying(operation) { limit throws(ClientError) -> DeletedTopicsResult in
             var request = DeleteTopicsRequest()
-            request.timeoutMs = Self.serverTimeout(limit)
+            request.timeoutMs = LoopAdmin.serverTimeout(limit)
             request.unknownTaggedFields = [field]
             let response = try await send(request, to: .controller, versions: 4...6, within: limit)
             let result: DeletedTopicsResult?

@@ -33,7 +33,7 @@ extension Admin {
         try await retrying("updating features") {
             remaining throws(ClientError) -> [(update: FeatureUpdate, failure: ClientError?)] in
             var request = UpdateFeaturesRequest()
-            request.timeoutMs = Self.serverTimeout(remaining)
+            request.timeoutMs = LoopAdmin.serverTimeout(remaining)
             request.validateOnly = validateOnly
             request.featureUpdates = updates.map { update in
                 var key = UpdateFeaturesRequest.FeatureUpdateKey()

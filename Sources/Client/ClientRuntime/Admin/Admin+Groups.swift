@@ -229,37 +229,18 @@ extension GroupDescription {
 // MARK: - Coordinator lookup
 
 extension Admin {
-    /// The coordinator key type. Raw values are the values in the wire protocol.
-    enum CoordinatorType: Int8 {
-        case group = 0
-        case transaction = 1
-    }
 
     /// Runs `body` against the coordinator of a group or transactional ID. Each retry looks up the coordinator again.
     func withCoordinator<R: Sendable>(
-        of key: Identifier, kind: CoordinatorType = .group, _ operation: String,
+        of key: Identifier, kind: CoordinatorKeyType = .group, _ operation: String,
         _ body: (_ node: NodeDescription, _ remaining: Duration) async throws(ClientError) -> R
     ) async throws(ClientError) -> R {
         try await retrying(operation) { remaining throws(ClientError) -> R in
-            let node = try await coordinator(of: key, kind, within: remaining)
+            let node = try await attempt {
+                $0.findCoordinator(of: key, type: kind, within: remaining, then: $1)
+            }
             return try await body(node, remaining)
         }
     }
 
-    private func coordinator(
-        of key: Identifier, _ kind: CoordinatorType, within remaining: Duration
-    ) async throws(ClientError) -> NodeDescription {
-        var request = FindCoordinatorRequest()
-        request.keyType = kind.rawValue
-        request.coordinatorKeys = [key]
-        let response = try await send(request, versions: 4...6, within: remaining).message
-        guard let found = response.coordinators.first else {
-            throw .rejected(.coordinatorNotAvailable, message: nil)
-        }
-        try found.errorCode.check(found.errorMessage)
-        return NodeDescription(
-            id: BrokerID(found.nodeID),
-            address: ServerAddress(host: found.host, port: UInt16(clamping: found.port)),
-            rack: nil, isFenced: false)
-    }
 }

@@ -27,63 +27,60 @@ extension Admin {
             case .failure(let error): formats[partition] = .failure(error)
             }
         }
-        let fetched = try await withLeaders(of: starts.keys.sorted()) { leader, led in
-            var found: MessageFormats = [:]
-            var pending = starts.filter { led.contains($0.key) }.sorted { $0.key < $1.key }
+        while !starts.isEmpty {
+            let next = starts.keys.sorted().prefix(Self.formatProbePartitionsMax)
+            let found = try await sendToLeaders(Self.formatProbe(of: Array(next), at: starts))
             // A response omits a batch that exceeds the size limit, unless it is the first batch in the response. Each
-            // request therefore resolves at least its first partition.
-            while !pending.isEmpty {
-                let next = Array(pending.prefix(Self.formatProbePartitionsMax))
-                found.merge(await fetchFormats(at: next, from: leader)) { $1 }
-                if found[next[0].key] == nil { found[next[0].key] = .success(nil) }
-                pending.removeAll { found[$0.key] != nil }
+            // round therefore resolves at least its first partition.
+            for (partition, result) in found
+            where result != .success(nil) || partition == next.first {
+                formats[partition] = result.map { $0 ?? nil }
+                starts[partition] = nil
             }
-            return found
         }
-        return formats.merging(fetched) { $1 }
+        return formats
     }
 
-    private func fetchFormats(
-        at starts: [(key: TopicPartition, value: Offset)], from leader: BrokerID
-    ) async -> MessageFormats {
-        var request = FetchRequest()
-        for (partition, start) in starts {
-            var entry = FetchRequest.FetchPartition()
-            entry.partition = partition.partition
-            entry.fetchOffset = start.rawValue
-            entry.partitionMaxBytes = Self.formatProbeBytes
-            if request.topics.last?.topic != partition.topic {
-                request.topics.append(FetchRequest.FetchTopic())
-                request.topics[request.topics.count - 1].topic = partition.topic
-            }
-            request.topics[request.topics.count - 1].partitions.append(entry)
-        }
-        var found: MessageFormats = [:]
-        do {
-            let versions = FetchRequest.validVersions.lowerBound...Self.lastFetchVersionWithNames
-            let response = try await send(request, to: .node(leader), versions: versions).message
-            try response.errorCode.check()
-            for topic in response.responses {
-                for data in topic.partitions {
-                    found[TopicPartition(topic.topic, data.partitionIndex)] = Self.format(in: data)
+    /// Returns a fetch of the partitions' first batches. A partition's value is nil if the response lacks its batch.
+    private static func formatProbe(
+        of partitions: [TopicPartition], at starts: [TopicPartition: Offset]
+    )
+        -> LeaderRequest<FetchRequest, Int8??>
+    {
+        LeaderRequest(
+            partitions: partitions,
+            versions: FetchRequest.validVersions.lowerBound...lastFetchVersionWithNames,
+            makeRequest: { topics, _ in
+                FetchRequest(
+                    topics: topics.map { name, partitions in
+                        .init(
+                            topic: name,
+                            partitions: partitions.map {
+                                let start = starts[TopicPartition(name, $0.partition)] ?? .zero
+                                return .init(
+                                    partition: $0.partition, fetchOffset: start.rawValue,
+                                    partitionMaxBytes: formatProbeBytes)
+                            })
+                    })
+            },
+            readResponse: { response in
+                response.responses.flatMap { topic in
+                    topic.partitions.map {
+                        (
+                            TopicPartition(topic.topic, $0.partitionIndex),
+                            $0.errorCode.result(format(in: $0))
+                        )
+                    }
                 }
-            }
-        } catch {
-            for (partition, _) in starts { found[partition] = .failure(error) }
-        }
-        return found
+            })
     }
 
     /// Returns nil if the partition has records, but the response contains none of them.
-    private static func format(in data: FetchResponse.PartitionData) -> Result<Int8?, ClientError>?
-    {
-        guard data.errorCode == .none else {
-            return .failure(.rejected(data.errorCode, message: nil))
-        }
+    private static func format(in data: FetchResponse.PartitionData) -> Int8?? {
         let position = RecordBatchHeader.FieldOffset.magic
         if let records = data.records, records.count > position {
-            return .success(Int8(bitPattern: records[position]))
+            return Int8(bitPattern: records[position])
         }
-        return data.highWatermark <= data.logStartOffset ? .success(nil) : nil
+        return data.highWatermark <= data.logStartOffset ? .some(nil) : .none
     }
 }

@@ -39,7 +39,7 @@ extension Admin {
         return try await retrying("reassigning partitions") {
             remaining throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] in
             var request = preparedRequest
-            request.timeoutMs = Self.serverTimeout(remaining)
+            request.timeoutMs = LoopAdmin.serverTimeout(remaining)
             let response = try await send(
                 request, to: .controller, versions: (allowsReplicationFactorChange ? 0 : 1)...1,
                 within: remaining
@@ -63,7 +63,7 @@ extension Admin {
         try await retrying("listing reassignments", within: limit) {
             remaining throws(ClientError) -> [OngoingReassignment] in
             var request = ListPartitionReassignmentsRequest()
-            request.timeoutMs = Self.serverTimeout(remaining)
+            request.timeoutMs = LoopAdmin.serverTimeout(remaining)
             request.topics = nil
             let response = try await send(request, to: .controller, within: remaining).message
             try response.errorCode.check(response.errorMessage)

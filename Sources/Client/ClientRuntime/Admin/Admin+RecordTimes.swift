@@ -17,7 +17,8 @@ extension Admin {
         consumer.offsetReset = .earliest
         // One batch per partition is enough. Brokers return a whole batch even if it exceeds this limit.
         consumer.partitionMaxBytes = 1
-        let reader = Consumer(configuration, consumer: consumer, runtime: runtime)
+        // If retention has removed an offset, the first remaining record is the correct result.
+        let reader = Consumer(configuration, consumer: consumer, runtime: runtime) { _ in }
         await reader.assign(offsets.map { (partition: $0.0, start: .offset($0.1)) })
         var found: [TopicPartition: Timestamp] = [:]
         // Stop at the first empty poll, because offsets at the log end and leaderless partitions return nothing.

@@ -1,5 +1,5 @@
 internal import Bytes
-package import ClientCore
+package import ClientModel
 package import Model
 internal import Wire
 internal import WireMessages

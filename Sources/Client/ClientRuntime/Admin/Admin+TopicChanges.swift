@@ -9,42 +9,17 @@ extension Admin {
     public func createTopics(
         _ topics: [NewTopic], validateOnly: Bool = false
     ) async throws(ClientError) {
-        var request = CreateTopicsRequest()
-        request.validateOnly = validateOnly
-        request.topics = topics.map { topic in
-            var entry = CreateTopicsRequest.CreatableTopic()
-            entry.name = topic.name
-            let isAssigned = !topic.assignment.isEmpty
-            entry.numPartitions = isAssigned ? -1 : topic.partitionCount ?? -1
-            entry.replicationFactor = isAssigned ? -1 : topic.replicationFactor ?? -1
-            entry.assignments = topic.assignment.enumerated().map { index, brokers in
-                var assignment = CreateTopicsRequest.CreatableReplicaAssignment()
-                assignment.partitionIndex = Int32(index)
-                assignment.brokerIDs = brokers.map(\.rawValue)
-                return assignment
-            }
-            entry.configs = topic.configs.map { setting in
-                var config = CreateTopicsRequest.CreatableTopicConfig()
-                config.name = setting.name
-                config.value = setting.value
-                return config
-            }
-            return entry
-        }
-        // Version 4 is the first that allows a default partition count and replication factor.
-        let usesDefaults = topics.contains {
-            $0.assignment.isEmpty && ($0.partitionCount == nil || $0.replicationFactor == nil)
-        }
-        let minimumVersion: Int16 = usesDefaults ? 4 : 2
-        let versions = minimumVersion...CreateTopicsRequest.validVersions.upperBound
+
         var changes: [Identifier: TopicOperationRetryState] = [:]
         let tracked = validateOnly ? [] : topics.map(\.name)
         try await retrying("creating topics") { limit throws(ClientError) -> Void in
             let remaining = try await loadInitialTopicStates(
                 .create, of: tracked, in: &changes, within: limit)
-            request.timeoutMs = Self.serverTimeout(remaining)
-            let response = try await send(
-                request, to: .controller, versions: versions, within: remaining)
+            let response = try await attempt {
+                $0.createTopics(
+                    topics, validateOnly: validateOnly, through: .controller, within: remaining,
+                    then: $1)
+            }
             for topic in response.message.topics {
                 changes[topic.name]?.record(topic.errorCode, afterLostResponse: response.isRetry)
             }
@@ -57,6 +32,14 @@ extension Admin {
                 }
                 try topic.errorCode.check(topic.errorMessage)
             }
+        }
+    }
+
+    /// Creates a topic unless it exists. An existing topic needs no permission to create topics.
+    public func ensureTopic(_ topic: NewTopic) async throws(ClientError) {
+        if case .success = try await describeTopics([topic.name]).first?.result { return }
+        do { try await createTopics([topic]) } catch {
+            guard case .rejected(.topicAlreadyExists, _) = error else { throw error }
         }
     }
 
@@ -83,25 +66,16 @@ extension Admin {
     ) async throws(ClientError) -> [Identifier: TopicOperationRetryState.TopicState] {
         // Controllers do not serve Metadata requests.
         guard configuration.endpointType != .controllers else { return [:] }
-        var request = MetadataRequest()
-        request.allowAutoTopicCreation = false
-        request.topics = names.map { name in
-            var topic = MetadataRequest.MetadataRequestTopic()
-            topic.name = name
-            return topic
+        let metadata = try await attempt {
+            $0.metadata(of: names, from: .controller, within: limit, then: $1)
         }
-        let response = try await send(
-            request, to: .controller, versions: 4...MetadataRequest.validVersions.upperBound,
-            within: limit)
-        var states: [Identifier: TopicOperationRetryState.TopicState] = [:]
-        for topic in response.message.topics {
-            guard let name = topic.name else { continue }
-            if topic.errorCode == .none {
-                states[name] = .partitions(topic.partitions.count)
+        return metadata.topics.compactMapValues { result in
+            switch result {
+            case .success(let topic): .partitions(topic.partitions.count)
+            case .failure(.rejected(.unknownTopicOrPartition, _)): .absent
+            case .failure: nil
             }
-            if topic.errorCode == .unknownTopicOrPartition { states[name] = .absent }
         }
-        return states
     }
 
     /// Returns true if the topic exists with the partitions and replicas in `requested`. Throws a retriable error if
@@ -149,7 +123,7 @@ extension Admin {
             let remaining = try await loadInitialTopicStates(
                 .delete, of: names, in: &changes, within: limit)
             var request = request
-            request.timeoutMs = Self.serverTimeout(remaining)
+            request.timeoutMs = LoopAdmin.serverTimeout(remaining)
             let response = try await send(
                 request, to: .controller, versions: versions, within: remaining)
             let results = response.message.responses.map {
@@ -190,7 +164,7 @@ extension Admin {
                 return assignment
             }
             var request = CreatePartitionsRequest()
-            request.timeoutMs = Self.serverTimeout(remaining)
+            request.timeoutMs = LoopAdmin.serverTimeout(remaining)
             request.topics = [entry]
             let response = try await send(request, to: .controller, within: remaining)
             for result in response.message.results {
@@ -215,8 +189,10 @@ extension Admin {
             remaining throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] in
             var request = ElectLeadersRequest()
             request.electionType = type.rawValue
-            request.timeoutMs = Self.serverTimeout(remaining)
-            request.topicPartitions = partitions.map(Self.groupByTopic)
+            request.timeoutMs = LoopAdmin.serverTimeout(remaining)
+            request.topicPartitions = partitions.map {
+                ConsumerProtocol.byTopic($0).map { .init(topic: $0, partitions: $1) }
+            }
             let minimumVersion: Int16 = type == .unclean ? 1 : 0
             let response = try await send(
                 request, to: .controller,
@@ -236,26 +212,4 @@ extension Admin {
         }
     }
 
-    private static func groupByTopic(
-        _ partitions: [TopicPartition]
-    ) -> [ElectLeadersRequest.TopicPartitions] {
-        var topics: [ElectLeadersRequest.TopicPartitions] = []
-        for partition in partitions.sorted() {
-            if topics.last?.topic == partition.topic {
-                topics[topics.count - 1].partitions.append(partition.partition)
-            } else {
-                var topic = ElectLeadersRequest.TopicPartitions()
-                topic.topic = partition.topic
-                topic.partitions = [partition.partition]
-                topics.append(topic)
-            }
-        }
-        return topics
-    }
-
-    /// Returns the timeout in milliseconds to put in a request: the remaining time, capped at the default request
-    /// timeout of 30 seconds.
-    static func serverTimeout(_ remaining: Duration) -> Int32 {
-        Int32(clamping: min(remaining, .seconds(30)).inMilliseconds)
-    }
 }

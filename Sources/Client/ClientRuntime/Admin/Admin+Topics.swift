@@ -6,19 +6,7 @@ internal import WireMessages
 extension Admin {
     /// Lists all topics, sorted by name. The partition descriptions do not include eligible leader replicas.
     public func listTopics() async throws(ClientError) -> [TopicDescription] {
-        try await retrying("listing topics") {
-            remaining throws(ClientError) -> [TopicDescription] in
-            var request = MetadataRequest()
-            request.topics = nil
-            request.allowAutoTopicCreation = false
-            let response = try await send(
-                request, versions: 4...MetadataRequest.validVersions.upperBound, within: remaining
-            ).message
-            try response.errorCode.check()
-            return response.topics.compactMap { topic in
-                topic.errorCode == .none ? Self.description(of: topic) : nil
-            }.sorted { $0.name < $1.name }
-        }
+        try await metadata(of: nil).topics.values.compactMap(\.value).sorted { $0.name < $1.name }
     }
 
     /// Describes topics by name. Returns a description or an error for each topic, in input order.
@@ -32,7 +20,8 @@ extension Admin {
             return try await describePaged(names, partitionsPerResponse: partitionsPerResponse)
         } catch {
             guard case .unsupportedVersion = error else { throw error }
-            return try await describeByMetadata(names)
+            let metadata = try await metadata(of: names)
+            return names.map { ($0, metadata.topic($0)) }
         }
     }
 
@@ -105,23 +94,6 @@ extension Admin {
                 partitions: all.sorted { $0.partition < $1.partition }))
     }
 
-    private func describeByMetadata(
-        _ names: [Identifier]
-    ) async throws(ClientError) -> [(
-        name: Identifier, result: Result<TopicDescription, ClientError>
-    )] {
-        let response = try await metadata(of: names)
-        return names.map { name in
-            guard let topic = response.topics.first(where: { $0.name == name }) else {
-                return (name, .failure(.rejected(.unknownTopicOrPartition, message: nil)))
-            }
-            guard topic.errorCode == .none, let description = Self.description(of: topic) else {
-                return (name, .failure(.rejected(topic.errorCode, message: nil)))
-            }
-            return (name, .success(description))
-        }
-    }
-
     /// The number of Metadata attempts, and the backoff between them, while waiting for an auto-created topic. Kafka's
     /// brokers create the topic asynchronously after responding.
     private static let autoCreationRetries = (attempts: 60, pause: Duration.milliseconds(50))
@@ -129,61 +101,28 @@ extension Admin {
     /// Requests a topic's metadata as a consumer does, which creates a missing topic if the brokers allow automatic
     /// creation. Returns the topic's partitions.
     public func autoCreateTopic(_ name: Identifier) async throws(ClientError) -> [TopicPartition] {
-        var code = ErrorCode.unknownTopicOrPartition
-        for _ in 0..<Self.autoCreationRetries.attempts {
-            guard
-                let topic = try await metadata(of: [name], createsMissingTopics: true).topics.first
+        var attempts = 1
+        while true {
+            let found = try await metadata(of: [name], createsMissingTopics: true).topic(name)
+            guard found.error?.isRetriable == true, attempts < Self.autoCreationRetries.attempts
             else {
-                break
+                return try found.get().partitions.map { TopicPartition(name, $0.partition) }
             }
-            code = topic.errorCode
-            if code == .none {
-                return topic.partitions.map(\.partitionIndex).sorted().map {
-                    TopicPartition(name, $0)
-                }
-            }
-            guard code.retryPolicy != .fail else { break }
+            attempts += 1
             await sleep(for: Self.autoCreationRetries.pause)
         }
-        throw .rejected(code, message: nil)
     }
 
-    /// Sends a Metadata request for these topics, with retries.
-    func metadata(
-        of names: [Identifier], createsMissingTopics: Bool = false
-    ) async throws(ClientError) -> MetadataResponse {
-        try await retrying("fetching topic metadata") {
-            remaining throws(ClientError) -> MetadataResponse in
-            var request = MetadataRequest()
-            request.topics = names.map { name in
-                var topic = MetadataRequest.MetadataRequestTopic()
-                topic.name = name
-                return topic
+    /// Fetches the metadata of these topics, or of all topics if `names` is nil, with retries.
+    private func metadata(
+        of names: [Identifier]?, createsMissingTopics: Bool = false
+    ) async throws(ClientError) -> ClusterMetadata {
+        try await retrying(names == nil ? "listing topics" : "fetching topic metadata") {
+            limit throws(ClientError) in
+            try await attempt {
+                $0.metadata(
+                    of: names, createsMissingTopics: createsMissingTopics, within: limit, then: $1)
             }
-            request.allowAutoTopicCreation = createsMissingTopics
-            let response = try await send(
-                request, versions: 4...MetadataRequest.validVersions.upperBound, within: remaining
-            ).message
-            try response.errorCode.check()
-            return response
         }
-    }
-
-    private static func description(
-        of topic: MetadataResponse.MetadataResponseTopic
-    ) -> TopicDescription? {
-        guard let name = topic.name else { return nil }
-        let partitions = topic.partitions.map { entry in
-            PartitionDescription(
-                partition: entry.partitionIndex, leader: BrokerID(entry.leaderID),
-                leaderEpoch: LeaderEpoch(entry.leaderEpoch),
-                replicas: entry.replicaNodes.map { BrokerID($0) },
-                inSyncReplicas: entry.isrNodes.map { BrokerID($0) }, eligibleLeaders: nil,
-                lastKnownEligibleLeaders: nil,
-                offlineReplicas: entry.offlineReplicas.map { BrokerID($0) })
-        }
-        return TopicDescription(
-            name: name, id: TopicID(topic.topicID), isInternal: topic.isInternal,
-            partitions: partitions.sorted { $0.partition < $1.partition })
     }
 }

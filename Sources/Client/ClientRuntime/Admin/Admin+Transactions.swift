@@ -94,32 +94,35 @@ extension Admin {
     public func describeProducers(
         of partition: TopicPartition, at replica: BrokerID? = nil
     ) async throws(ClientError) -> [ProducerDescription] {
+        let request = DescribeProducersRequest(topics: [
+            .init(name: partition.topic, partitionIndexes: [partition.partition])
+        ])
         guard let replica else {
-            let found = try await withLeaders(of: [partition]) { node, _ in
-                do throws(ClientError) {
-                    return [partition: .success(try await producers(of: partition, at: node))]
-                } catch {
-                    return [partition: .failure(error)]
-                }
+            return try await sendToLeader(of: partition, request) { response throws(ClientError) in
+                try Self.producers(in: response)
             }
-            let response =
-                found[partition] ?? .failure(.rejected(.leaderNotAvailable, message: nil))
-            return try response.get()
         }
-        return try await producers(of: partition, at: replica)
+        return try Self.producers(in: try await send(request, to: .node(replica)).message)
     }
 
-    private func producers(
-        of partition: TopicPartition, at node: BrokerID
-    ) async throws(ClientError) -> [ProducerDescription] {
-        var topic = DescribeProducersRequest.TopicRequest()
-        topic.name = partition.topic
-        topic.partitionIndexes = [partition.partition]
-        var request = DescribeProducersRequest()
-        request.topics = [topic]
-        let response = try await send(
-            request, to: .node(node), within: configuration.operationTimeout
-        ).message
+    /// Sends a request to one partition's leader, and returns the value that `read` extracts from the response.
+    private func sendToLeader<Request: RequestMessage, Value: Sendable>(
+        of partition: TopicPartition, _ request: Request,
+        read: @escaping @Sendable (Request.Response) throws(ClientError) -> Value
+    ) async throws(ClientError) -> Value {
+        let operation = LeaderRequest<Request, Value>(
+            partitions: [partition], makeRequest: { _, _ in request },
+            readResponse: { response in
+                [(partition, Result { () throws(ClientError) in try read(response) })]
+            })
+        return try await
+            (sendToLeaders(operation)[partition]
+            ?? .failure(.rejected(.leaderNotAvailable, message: nil))).get()
+    }
+
+    private static func producers(in response: DescribeProducersResponse) throws(ClientError)
+        -> [ProducerDescription]
+    {
         guard let reported = response.topics.first?.partitions.first else {
             throw .rejected(.unknownServerError, message: "The response contains no partition.")
         }
@@ -147,21 +150,10 @@ extension Admin {
         marker.producerEpoch = epoch
         marker.coordinatorEpoch = coordinatorEpoch
         marker.topics = [topic]
-        var request = WriteTxnMarkersRequest()
-        request.markers = [marker]
-        let preparedRequest = request
-        let found = try await withLeaders(of: [partition]) { node, _ in
-            do throws(ClientError) {
-                let response = try await send(
-                    preparedRequest, to: .node(node), within: configuration.operationTimeout
-                ).message
-                let reported = response.markers.first?.topics.first?.partitions.first
-                try (reported?.errorCode ?? .unknownServerError).check()
-                return [partition: .success(true)]
-            } catch {
-                return [partition: .failure(error)]
-            }
+        try await sendToLeader(of: partition, WriteTxnMarkersRequest(markers: [marker])) {
+            response throws(ClientError) in
+            let reported = response.markers.first?.topics.first?.partitions.first
+            try (reported?.errorCode ?? .unknownServerError).check()
         }
-        _ = try (found[partition] ?? .failure(.rejected(.leaderNotAvailable, message: nil))).get()
     }
 }

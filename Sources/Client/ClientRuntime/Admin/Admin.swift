@@ -1,25 +1,23 @@
-internal import Bytes
 public import ClientCore
 public import Model
 internal import Ports
 public import Wire
 internal import WireMessages
 
-/// A client that inspects and manages a cluster. It corresponds to Kafka's `Admin`.
+/// The async face of `LoopAdmin`, which inspects and manages a cluster. It corresponds to Kafka's `Admin`.
 ///
 /// Operations retry transient failures, such as a broken connection or a controller change, until `operationTimeout`
 /// expires. Operations on several topics or resources return a result for each. Cancelling a task fails its
 /// operation with `cancelled`.
 public final class Admin: Sendable {
-    private let driver: LoopBound<ClientDriver>
+    private let base: LoopBound<LoopAdmin>
     let runtime: ClientRuntime
     let configuration: ClientConfiguration
 
     public init(_ configuration: ClientConfiguration, runtime: ClientRuntime) {
         self.configuration = configuration
         self.runtime = runtime
-        driver = LoopBound(
-            ClientDriver(configuration, runtime: runtime), on: runtime.loop)
+        base = LoopBound(LoopAdmin(configuration, runtime: runtime), on: runtime.loop)
     }
 
     /// Waits until any server responds. If none responds within `limit`, throws an error that lists the servers.
@@ -28,25 +26,15 @@ public final class Admin: Sendable {
     }
 
     /// Closes all connections and fails the pending operations.
-    public func close() async {
-        await withCheckedContinuation { continuation in
-            driver.post { driver in
-                driver.close()
-                continuation.resume()
-            }
-        }
-    }
+    public func close() async { await base.value { $0.close() } }
 }
 
 extension Admin {
-    /// A decoded response and the node that sent it.
-    public struct Response<Message: Sendable>: Sendable {
-        public let message: Message
-        /// The node that responded, or `.none` if its ID is unknown.
-        public let node: BrokerID
-        public let version: Int16
-        /// True if an earlier attempt received no response. The server may have processed that attempt.
-        public let isRetry: Bool
+    /// Runs one operation of `LoopAdmin`, and does not retry it.
+    package func attempt<Output: Sendable>(
+        _ operation: @escaping @Sendable (LoopAdmin, @escaping LoopAdmin.Completion<Output>) -> Void
+    ) async throws(ClientError) -> Output {
+        try await base.perform { admin, result in operation(admin) { result.resolve($0) } }
     }
 
     /// Sends a request and decodes its response. Connection failures are retried within `limit`. The caller must check
@@ -54,20 +42,29 @@ extension Admin {
     public func send<Request: RequestMessage>(
         _ request: Request, to destination: RequestDestination = .any,
         versions: ClosedRange<Int16> = Request.validVersions, within limit: Duration? = nil
-    ) async throws(ClientError) -> Response<Request.Response> {
-        let outgoing = OutgoingRequest(request, versions: versions)
-        let response: CallResponse = try await driver.perform { driver, result in
-            driver.call(outgoing, to: destination, within: limit) { result.resolve($0) }
+    ) async throws(ClientError) -> LoopAdmin.Response<Request.Response> {
+        let limit = limit ?? configuration.operationTimeout
+        return try await attempt {
+            $0.send(request, to: destination, versions: versions, within: limit, then: $1)
         }
-        do {
-            var reader = ByteReader(response.body)
-            let message = try Request.Response(from: &reader, version: response.version)
-            return Response(
-                message: message, node: response.node, version: response.version,
-                isRetry: response.isRetry)
-        } catch {
-            throw .malformedResponse(api: "\(Request.apiKey)", error)
+    }
+
+    /// Performs an operation at the partition leaders, and returns a result for each partition. Retriable errors are
+    /// retried for up to four rounds, because leadership may be changing.
+    public func sendToLeaders<Request, Value>(_ operation: LeaderRequest<Request, Value>)
+        async throws(ClientError) -> LeaderRequest<Request, Value>.Results
+    {
+        var (results, operation) = (LeaderRequest<Request, Value>.Results(), operation)
+        for round in 0..<4 where !operation.partitions.isEmpty {
+            if round > 0 { await sleep(for: configuration.retryBackoff * (1 << round)) }
+            let found = try await retrying("fetching topic metadata") {
+                [operation] limit throws(ClientError) in
+                try await attempt { $0.sendToLeaders(operation, within: limit, then: $1) }
+            }
+            results.merge(found) { $1 }
+            operation.partitions.removeAll { results[$0]?.error?.isRetriable != true }
         }
+        return results
     }
 
     /// Runs `attempt` until it succeeds, throws a non-retriable error or times out. Retriable errors are retried with
@@ -104,32 +101,17 @@ extension Admin {
         }
     }
 
-    func now() async -> Instant {
-        await withCheckedContinuation { continuation in
-            driver.post { continuation.resume(returning: $0.runtime.loop.now) }
-        }
-    }
+    func now() async -> Instant { await base.value { $0.loop.now } }
 
     /// Returns the wall-clock time of the client's event loop.
-    public func wallTime() async -> Timestamp {
-        await withCheckedContinuation { continuation in
-            driver.post { continuation.resume(returning: $0.runtime.loop.wallTime) }
-        }
-    }
+    public func wallTime() async -> Timestamp { await base.value { $0.loop.wallTime } }
 
     /// Sleeps on the client's event loop, which uses virtual time in the simulator. Cancellation ends the sleep.
     public func sleep(for length: Duration) async {
-        await driver.perform(
-            { driver, result in
-                let loop = driver.runtime.loop
+        await base.perform(
+            { admin, result in
+                let loop = admin.loop
                 loop.scheduleTimer(at: loop.now + length) { result.resolve(()) }
             }, interrupt: { $1.resolve(()) })
-    }
-}
-
-extension ErrorCode {
-    /// Throws `rejected` unless the code is `none`.
-    func check(_ message: String? = nil) throws(ClientError) {
-        guard self == .none else { throw .rejected(self, message: message) }
     }
 }

@@ -1,4 +1,4 @@
-package import ClientCore
+package import ClientModel
 package import Ports
 internal import Synchronization
 
@@ -45,6 +45,33 @@ package final class OperationResult<Value: Sendable>: Sendable {
 }
 
 extension LoopBound {
+    /// Starts an operation on the loop, and waits until it passes its result to the given function, even if the task is
+    /// cancelled.
+    func result<Output: Sendable>(
+        _ start: @escaping @Sendable (Value, @escaping @Sendable (Output) -> Void) -> Void
+    ) async -> Output {
+        await withCheckedContinuation { continuation in
+            post { start($0) { continuation.resume(returning: $0) } }
+        }
+    }
+
+    /// Like `result`, for an operation that has no result.
+    package func completion(
+        _ start: @escaping @Sendable (Value, @escaping @Sendable () -> Void) -> Void
+    ) async {
+        await result { value, done in start(value) { done(()) } }
+    }
+
+    /// Runs `body` on the loop, and returns its result or throws its error.
+    package func value<Output: Sendable, Failure>(
+        _ body: @escaping @Sendable (Value) throws(Failure) -> Output
+    ) async throws(Failure) -> Output {
+        let outcome: Result<Output, Failure> = await result { value, done in
+            done(Result { () throws(Failure) in try body(value) })
+        }
+        return try outcome.get()
+    }
+
     /// Starts an operation on the loop and waits for its result. If the task is cancelled first, `interrupt` runs on
     /// the loop after `start`, and must make the operation complete.
     package func perform<Output: Sendable>(

@@ -1,3 +1,5 @@
+internal import Platform
+
 /// The settings of all clients of one cluster.
 ///
 /// The typed fields cover the common settings. ``properties`` accepts Kafka's property names for these and for all
@@ -26,8 +28,13 @@ public struct KafkaConfiguration: Sendable {
     /// How long a consumer may take to commit and leave its group at the end of its scope, and how long a cancelled
     /// producer may take to deliver its buffered records.
     public var shutdownTimeout = Duration.seconds(30)
-    /// Called on any thread when a Kerberos ticket or an OAuth token that is still valid cannot be renewed.
-    public var onWarning: @Sendable (String) -> Void = { _ in }
+    /// The receiver of warnings, which any thread can call. By default, warnings go to standard error.
+    ///
+    /// A warning reports that a consumer has skipped records, has found its topic deleted or recreated, or has lost its
+    /// group membership, or that a Kerberos ticket or an OAuth token that is still valid cannot be renewed.
+    public var onWarning: @Sendable (String) -> Void = {
+        HostProcess.writeError("warning: \($0)\n")
+    }
     /// Settings under Kafka's property names.
     public var properties: [String: String] = [:]
 

@@ -9,6 +9,9 @@ internal import Synchronization
 /// any task may call the other methods. A record counts as processed when the application requests the next one, or
 /// when the consumer's scope returns normally. Automatic commits cover only processed records, so delivery is at least
 /// once.
+///
+/// ``KafkaConfiguration/onWarning`` receives a message when the consumer skips records that retention has deleted, when
+/// it starts to read a topic that was deleted and created again, and when it loses its group membership.
 public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
     private let base: Consumer
     private let thread: ClientThread
@@ -20,9 +23,12 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
 
     init(
         _ client: ClientConfiguration, _ consumer: ConsumerConfiguration,
-        deserializer: RecordDeserializer<Key, Value>, thread: ClientThread
+        deserializer: RecordDeserializer<Key, Value>, thread: ClientThread,
+        onWarning: @escaping @Sendable (String) -> Void
     ) {
-        base = Consumer(client, consumer: consumer, runtime: thread.runtime)
+        base = Consumer(client, consumer: consumer, runtime: thread.runtime) {
+            onWarning($0.description)
+        }
         self.thread = thread
         self.deserializer = deserializer
         operationTimeout = client.operationTimeout

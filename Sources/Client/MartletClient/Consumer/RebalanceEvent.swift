@@ -11,7 +11,7 @@ public enum RebalanceEvent: Sendable {
     /// An automatic commit failed. The records may be delivered again.
     case commitFailed(KafkaError)
 
-    init(_ event: ClientCore.RebalanceEvent) {
+    init(_ event: ClientModel.RebalanceEvent) {
         switch event {
         case .assigned(let partitions): self = .assigned(partitions.map { TopicPartition($0) })
         case .revoked(let partitions): self = .revoked(partitions.map { TopicPartition($0) })

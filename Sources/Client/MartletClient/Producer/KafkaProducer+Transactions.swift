@@ -37,12 +37,9 @@ extension KafkaProducer {
     public func beginTransaction() async throws {
         try Task.checkCancellation()
         // The operation needs no request, and abandoning it would leave a transaction open.
-        try await run(isGraceful: true) { driver, complete in
-            do throws(ClientError) {
-                try driver.beginTransaction()
-                complete(nil)
-            } catch {
-                complete(error)
+        try await run(isGraceful: true) { producer, complete in
+            producer.whenBuffered {
+                complete(Result { () throws(ClientError) in try producer.beginTransaction() }.error)
             }
         }
         isInTransaction.store(true, ordering: .relaxed)

@@ -28,7 +28,9 @@ public final class KafkaProducer: Sendable {
         shutdownTimeout = configuration.shutdownTimeout
         reader = LoopBound(
             InboxReader(
-                inbox, client: configuration.client, producer: producer, runtime: thread.runtime),
+                inbox,
+                producer: LoopProducer(
+                    configuration.client, producer: producer, runtime: thread.runtime)),
             on: thread.runtime.loop)
     }
 
@@ -50,7 +52,7 @@ public final class KafkaProducer: Sendable {
         _ value: Value?, key: Key? = nil, to topic: KafkaTopic<Key, Value>, partition: Int32? = nil,
         timestamp: Int64? = nil, headers: [Serialization.RecordHeader] = []
     ) async throws -> RecordMetadata {
-        let result = OperationResult<Result<ClientCore.RecordMetadata, ClientError>>()
+        let result = OperationResult<Result<ClientModel.RecordMetadata, ClientError>>()
         let record = try Self.record(topic.name, partition, timestamp, headers) {
             result.resolve($0)
         }
@@ -89,7 +91,9 @@ public final class KafkaProducer: Sendable {
     public func flush() async throws { try await flush(isGraceful: false) }
 
     private func flush(isGraceful: Bool) async throws {
-        try await run(isGraceful: isGraceful) { driver, complete in driver.flush { complete(nil) } }
+        try await run(isGraceful: isGraceful) { producer, complete in
+            producer.flush { complete(nil) }
+        }
         if let failure = inbox.takeFailure() { throw failure.publicError }
     }
 
@@ -152,7 +156,7 @@ public final class KafkaProducer: Sendable {
     /// - Parameter isGraceful: If true, cancellation ends the wait only after `shutdownTimeout`.
     func run(
         isGraceful: Bool,
-        _ operation: @escaping @Sendable (ClientDriver, @escaping (ClientError?) -> Void) -> Void
+        _ operation: @escaping @Sendable (LoopProducer, @escaping (ClientError?) -> Void) -> Void
     ) async throws {
         if !isGraceful { try Task.checkCancellation() }
         let result = OperationResult<ClientError?>()
@@ -181,12 +185,7 @@ public final class KafkaProducer: Sendable {
         } catch {
             failure = error
         }
-        await withCheckedContinuation { continuation in
-            reader.post { reader in
-                reader.close()
-                continuation.resume()
-            }
-        }
+        await reader.value { $0.close() }
         return failure ?? inbox.takeFailure()?.publicError
     }
 }
@@ -200,7 +199,7 @@ public struct RecordMetadata: Hashable, Sendable {
     /// The broker's append time in milliseconds since the Unix epoch, if the topic uses `LogAppendTime`.
     public let appendTime: Int64?
 
-    init(_ metadata: ClientCore.RecordMetadata) {
+    init(_ metadata: ClientModel.RecordMetadata) {
         topic = metadata.partition.topic.text
         partition = metadata.partition.partition
         offset = metadata.offset == .none ? nil : metadata.offset.rawValue

@@ -9,7 +9,7 @@ internal import Synchronization
 /// A record costs one lock, one copy and no allocation. The loop takes all entries at once. While records keep
 /// arriving, it does so on a timer, so that the tasks need no system call to wake it.
 final class RecordInbox: Sendable {
-    typealias DeliveryHandler = @Sendable (Result<ClientCore.RecordMetadata, ClientError>) -> Void
+    typealias DeliveryHandler = @Sendable (Result<ClientModel.RecordMetadata, ClientError>) -> Void
 
     /// The rarely used parts of a record.
     final class Extras: Sendable {
@@ -34,7 +34,7 @@ final class RecordInbox: Sendable {
 
     enum Entry: Sendable {
         case record(Record)
-        case operation(@Sendable (ClientDriver) -> Void)
+        case operation(@Sendable (LoopProducer) -> Void)
     }
 
     struct Batch: Sendable {
@@ -108,7 +108,7 @@ final class RecordInbox: Sendable {
     }
 
     /// Adds an operation, even if the inbox is full. Each operation has a caller that waits for it.
-    func add(operation: @escaping @Sendable (ClientDriver) -> Void) -> Admission {
+    func add(operation: @escaping @Sendable (LoopProducer) -> Void) -> Admission {
         state.withLock { $0.isClosed ? .closed : $0.add(.operation(operation), isUrgent: true) }
     }
 

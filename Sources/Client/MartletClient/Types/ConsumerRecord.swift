@@ -44,7 +44,7 @@ struct RecordDeserializer<Key: Sendable, Value: Sendable>: Sendable {
     let key: Serde<Key>
     let value: Serde<Value>
 
-    func deserialize(_ record: ClientCore.ConsumerRecord) throws -> ConsumerRecord<Key, Value> {
+    func deserialize(_ record: ClientModel.ConsumerRecord) throws -> ConsumerRecord<Key, Value> {
         var context = SerializationContext(topic: record.partition.topic.text, isKey: true)
         for header in record.headers {
             let key = String(decoding: header.key.array, as: UTF8.self)

@@ -23,6 +23,9 @@ public struct KafkaError: Error, Sendable, CustomStringConvertible {
         public static let rejected = Code(description: "rejected")
         /// The broker sent a malformed response or a corrupt record batch.
         public static let corruptData = Code(description: "corruptData")
+        /// The topic was deleted and created again, and `auto.offset.reset` is `none`. Seek in
+        /// ``KafkaError/partition`` to continue.
+        public static let topicRecreated = Code(description: "topicRecreated")
         /// A limit of the client or the operating system was reached.
         public static let limitExceeded = Code(description: "limitExceeded")
         /// The transaction has failed. Abort it, and then retry it if appropriate.
@@ -61,6 +64,7 @@ public struct KafkaError: Error, Sendable, CustomStringConvertible {
         case .corruptBatch(let source, let position, _),
             .offsetOutOfRange(let source, let position):
             (partition, offset) = (TopicPartition(source), position.rawValue)
+        case .topicRecreated(let source): partition = TopicPartition(source)
         default: break
         }
     }
@@ -76,6 +80,7 @@ public struct KafkaError: Error, Sendable, CustomStringConvertible {
         case .authenticationFailed: .authentication
         case .rejected, .unsupportedVersion: .rejected
         case .malformedResponse, .corruptBatch: .corruptData
+        case .topicRecreated: .topicRecreated
         case .limitExceeded: .limitExceeded
         case .transactionAbortable: .transactionAbortable
         case .transactionAborted: .transactionAborted

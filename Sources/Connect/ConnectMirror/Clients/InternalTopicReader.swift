@@ -30,7 +30,7 @@ final class InternalTopicReader<Record: MirrorRecord> {
     /// Passes the next records to `receive`. Waits for up to `timeout` if there are none.
     func poll(for timeout: Duration, _ receive: (Record) -> Void) throws(ConnectError) {
         var (malformed, lastProblem) = (0, "")
-        for chunk in try consumer.chunks(from: cluster, for: timeout, context.interruption) {
+        for chunk in try consumer.chunks(from: cluster, for: timeout, context) {
             try chunk.readRecords(from: cluster) { record in
                 do { receive(try Record(key: record.key, value: record.value)) } catch {
                     (malformed, lastProblem) = (
@@ -51,7 +51,10 @@ final class InternalTopicReader<Record: MirrorRecord> {
             [partition] admin in
             let result = try await admin.listOffsets(
                 [(partition, .latest)], isolation: .readCommitted)
-            if case .failure(.rejected(.unknownTopicOrPartition, _)) = result.first?.result {
+            // The consumer reports a missing permission.
+            if case .failure(.rejected(let code, _)) = result.first?.result,
+                code == .unknownTopicOrPartition || code == .topicAuthorizationFailed
+            {
                 return .zero
             }
             return try result.first?.result.get().offset ?? .zero
@@ -80,13 +83,18 @@ extension TaskConsumer {
     /// - Parameter tolerates: Returns true for an error that must not keep the data of other partitions waiting. The
     ///   consumer returns errors before data, and keeps retrying the partitions that have failed.
     func chunks(
-        from cluster: MirrorCluster, for timeout: Duration, _ interruption: Interruption,
+        from cluster: MirrorCluster, for timeout: Duration, _ context: any PluginContext,
         tolerates: (ClientError) -> Bool = { _ in false }
     ) throws(ConnectError) -> [FetchedChunk] {
-        var event = try poll(for: timeout, takesRecords: true, interruption)
+        func next(within timeout: Duration) throws(ConnectError) -> Event {
+            try poll(for: timeout, takesRecords: true, context.interruption) {
+                $0.log(as: "source", to: context.log)
+            }
+        }
+        var event = try next(within: timeout)
         for _ in 0..<Self.skippedErrorsMax {
             guard case .failed(let error) = event, tolerates(error) else { break }
-            event = try poll(for: .zero, takesRecords: true, interruption)
+            event = try next(within: .zero)
         }
         switch event {
         case .chunks(let chunks): return chunks
@@ -98,6 +106,13 @@ extension TaskConsumer {
                     + "the next one to mirror.",
                 remedy:
                     "To continue without the deleted records, set the consumer's auto.offset.reset to earliest."
+            )
+        case .failed(.topicRecreated(let partition)):
+            throw ConnectError(
+                .fatal,
+                "Topic \(partition.topic) was deleted and created again in cluster \(cluster.alias). Its last "
+                    + "records may not have been mirrored.",
+                remedy: "To mirror the new topic, set the consumer's auto.offset.reset to earliest."
             )
         case .failed(let error):
             throw ConnectError(

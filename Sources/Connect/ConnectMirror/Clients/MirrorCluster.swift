@@ -186,14 +186,11 @@ struct MirrorCluster {
     /// If the cluster rejects the request, this method only logs it, as Kafka does. The topic may be created in another
     /// way, and the mirrored records do not depend on it.
     func ensureInternalTopic(_ name: Identifier, replicas: Int16) throws(ConnectError) {
-        let topic = NewTopic(
-            name: name, partitionCount: 1, replicationFactor: replicas,
-            configs: [ConfigSetting("cleanup.policy", "compact")])
+        let topic = InternalTopic(name, partitionCount: 1, replicationFactor: replicas).newTopic
         let rejection: ClientError? = try perform("create topic \(name)") { admin in
-            if case .success = try await admin.describeTopics([name]).first?.1 { return nil }
-            do throws(ClientError) { try await admin.createTopics([topic]) } catch {
-                guard case .rejected(let code, _) = error else { throw error }
-                return code == .topicAlreadyExists ? nil : error
+            do throws(ClientError) { try await admin.ensureTopic(topic) } catch {
+                guard case .rejected = error else { throw error }
+                return error
             }
             return nil
         }

@@ -23,12 +23,8 @@ final class MirrorSourceTask: SourceTask {
         let upstream: TopicPartition
         let key: SourcePartition
         let remoteTopic: String
-        /// The offset at which the next fetched data should start, or nil before the first record.
-        var nextOffset: Offset?
-        /// The ID of the topic that `nextOffset` refers to. It is nil after an offset that Kafka's connector stored.
+        /// The ID of the topic from which the last records were fetched, or nil if the cluster reports no topic IDs.
         var topicID: String?
-        /// The ID of the deleted topic, which a broker with stale metadata may still report.
-        var formerTopicID: String?
         var selector = OffsetSyncSelector()
         var (records, bytes, recordAge, latency): (Int64, Int64, Int64, Int64) = (0, 0, 0, 0)
 
@@ -49,11 +45,8 @@ final class MirrorSourceTask: SourceTask {
     private let (pollTimeout, lagMax): (Duration, Int64)
     private let byPartition: [TopicPartition: PartitionState]
     private let byKey: [SourcePartition: PartitionState]
-    private let topics: [Identifier]
-    /// Whether `auto.offset.reset` is `none`, so that the task fails when source records may have been deleted.
-    private let isStrict: Bool
     private let idleTime: Duration
-    private var topicIDs: [Identifier: TopicID] = [:]
+
     private var (nextSync, nextMetrics) = (Duration.zero, Duration.zero)
     private var lastContact: Duration
     private var partitionErrors: PartitionErrors
@@ -66,46 +59,45 @@ final class MirrorSourceTask: SourceTask {
         let states = Set(partitions).sorted().map { PartitionState($0, flow) }
         byPartition = Dictionary(uniqueKeysWithValues: states.map { ($0.upstream, $0) })
         byKey = Dictionary(states.map { ($0.key, $0) }) { $1 }
-        topics = Array(Set(partitions.map(\.topic)))
+
         idleTime = min(Self.idleTimeMax, .milliseconds(flow.config[MirrorSetting.adminTimeout]))
         lastContact = context.uptime
         partitionErrors = PartitionErrors(cluster: flow.sourceAlias, context: context)
         let stored = try context.offsets(for: states.map(\.key))
-        for state in states {
-            guard let last = stored[state.key]?["offset"]?.integer, (0..<Int64.max).contains(last)
-            else { continue }
-            state.nextOffset = Offset(last + 1)
-            state.topicID = stored[state.key]?[Self.topicIDKey]?.string
-        }
+
         syncs =
             flow.config[MirrorSetting.emitsOffsetSyncs]
             ? try OffsetSyncWriter(flow, context: context) : nil
         source = try MirrorCluster(.source, of: flow, context: context)
-        isStrict = try ClusterSettings(flow: flow, side: .source).consumer().offsetReset == .none
+        let isStrict =
+            try ClusterSettings(flow: flow, side: .source).consumer().offsetReset == .none
         consumer = try source.makeConsumer("replication-consumer")
         // With auto.offset.reset=none, a partition that has never been mirrored still needs a start.
         let start: StartPosition = isStrict ? .reset(.earliest) : .current
-        consumer.assign(
-            states.map { ($0.upstream, $0.nextOffset.map(StartPosition.offset) ?? start) })
+        consumer.assign(states.map { ($0.upstream, Self.position(after: stored[$0.key]) ?? start) })
+    }
+
+    /// Returns the position after the last mirrored record, or nil if no valid offset is stored. An offset that Kafka's
+    /// connector stored has no topic ID.
+    private static func position(after stored: SourceOffset?) -> StartPosition? {
+        guard let last = stored?["offset"]?.integer, (0..<Int64.max).contains(last) else {
+            return nil
+        }
+        let id = stored?[topicIDKey]?.string.flatMap { UUID($0) }
+        return .offsetInTopic(Offset(last + 1), TopicID(id ?? .zero))
     }
 
     func poll() throws(ConnectError) -> [SourceRecord] {
         try keepAlive()
         partitionErrors.expire()
-        let fetched = Result { () throws(ConnectError) in
-            try consumer.chunks(from: source, for: pollTimeout, context.interruption) {
-                partitionErrors.record($0)
-            }
+        let chunks = try consumer.chunks(from: source, for: pollTimeout, context) {
+            partitionErrors.record($0)
         }
-        // The check follows the fetch, so the IDs are at least as recent as the data. It also explains a fetch error.
-        let rewound = try rewindRecreatedTopics()
-        let chunks = try fetched.get()
         if chunks.isEmpty { try checkSourceIfIdle() } else { lastContact = context.uptime }
         var records: [SourceRecord] = []
-        for chunk in chunks where !rewound.contains(chunk.partition) {
+        for chunk in chunks {
             guard let state = byPartition[chunk.partition] else { continue }
-            warnIfReset(state, to: chunk.firstOffset)
-            state.nextOffset = chunk.nextOffset
+            state.topicID = chunk.topicID == .zero ? nil : chunk.topicID.description
             let now = context.currentTimeMillis
             try chunk.readRecords(from: source) { record in
                 records.append(Self.convert(record, state))
@@ -114,38 +106,6 @@ final class MirrorSourceTask: SourceTask {
             }
         }
         return records
-    }
-
-    /// Restarts the partitions whose topic has a new ID from their beginning, and returns them.
-    private func rewindRecreatedTopics() throws(ConnectError) -> Set<TopicPartition> {
-        let current: [Identifier: TopicID]
-        // The consumer has already passed the fetched data, so an error requires a restart of the task.
-        do { current = try consumer.topicIDs(of: topics) } catch {
-            throw ConnectError(.failed, error.message, remedy: error.remedy)
-        }
-        guard exchange(&topicIDs, with: current) != current else { return [] }
-        var rewound: Set<TopicPartition> = []
-        for (partition, state) in byPartition.sorted(by: { $0.key < $1.key }) {
-            guard let id = current[partition.topic]?.description, id != state.formerTopicID,
-                let former = exchange(&state.topicID, with: id), former != id
-            else { continue }
-            guard !isStrict else {
-                throw ConnectError(
-                    .fatal,
-                    "Topic \(partition.topic) was deleted and created again in cluster \(source.alias). Its "
-                        + "last records may not have been mirrored.",
-                    remedy:
-                        "To mirror the new topic, set the consumer's auto.offset.reset to earliest."
-                )
-            }
-            context.log.warn(
-                "sourceTopicRecreated",
-                ["partition": partition, "formerTopicId": former, "topicId": id])
-            (state.formerTopicID, state.nextOffset) = (former, nil)
-            consumer.seekToBeginning(of: partition)
-            rewound.insert(partition)
-        }
-        return rewound
     }
 
     /// Throws a retriable error, which appears in the task's status, while the source cluster is unreachable. The
@@ -164,20 +124,6 @@ final class MirrorSourceTask: SourceTask {
                 remedy: "Check the brokers of cluster \(source.alias) and the network.")
         }
         lastContact = context.uptime
-    }
-
-    private func warnIfReset(_ state: PartitionState, to offset: Offset) {
-        guard let expected = state.nextOffset, expected != offset else { return }
-        let cause =
-            offset > expected
-            ? "The source cluster deleted records before they were mirrored."
-            : "The source partition was truncated."
-        context.log.warn(
-            "sourceOffsetReset",
-            [
-                "partition": state.upstream, "expected": expected.rawValue,
-                "actual": offset.rawValue, "cause": cause,
-            ])
     }
 
     private static func convert(_ record: ConsumerRecord, _ state: PartitionState) -> SourceRecord {

@@ -36,11 +36,6 @@ package struct BlockingAdmin: Sendable {
 
     /// Creates a topic unless it exists. An existing topic needs no permission to create topics.
     func ensureTopic(_ topic: NewTopic) throws(ConnectError) {
-        try perform("create topic \(topic.name)") { admin in
-            if case .success = try await admin.describeTopics([topic.name]).first?.1 { return }
-            do throws(ClientError) { try await admin.createTopics([topic]) } catch {
-                guard case .rejected(.topicAlreadyExists, _) = error else { throw error }
-            }
-        }
+        try perform("create topic \(topic.name)") { try await $0.ensureTopic(topic) }
     }
 }

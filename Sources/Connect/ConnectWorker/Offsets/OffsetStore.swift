@@ -12,7 +12,7 @@ internal import Telemetry
 final class OffsetStore: Sendable {
     private enum Backing {
         case file(path: String)
-        case topic(Identifier, LoopBound<TopicLog>)
+        case topic(Identifier, LoopBound<CompactedTopic>)
     }
 
     private let backing: Backing
@@ -42,7 +42,8 @@ final class OffsetStore: Sendable {
     init(topic: InternalTopic, client: ClientConfiguration, runtime: ClientRuntime, log: Log) {
         backing = .topic(
             topic.name,
-            LoopBound(TopicLog(topic, client: client, runtime: runtime, log: log), on: runtime.loop)
+            LoopBound(
+                CompactedTopic(topic, client: client, runtime: runtime, log: log), on: runtime.loop)
         )
     }
 

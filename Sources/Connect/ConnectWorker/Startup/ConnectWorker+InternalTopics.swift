@@ -13,12 +13,6 @@ extension ConnectWorker {
         let settings = try settings(inFile: path).merging(["group.id": "unused"]) { own, _ in own }
         let properties = try WorkerProperties(settings, isDistributed: true)
         let topics = try properties.internalTopics()
-        let described = [topics.offsets, topics.config, topics.status].map { topic in
-            NewTopic(
-                name: topic.name, partitionCount: topic.partitionCount,
-                replicationFactor: topic.replicationFactor,
-                configs: topic.creationSettings.map { ConfigSetting($0.key, $0.value) })
-        }
-        return (properties.client, described)
+        return (properties.client, [topics.offsets, topics.config, topics.status].map(\.newTopic))
     }
 }

@@ -36,8 +36,8 @@ package final class TaskProducer: Sendable {
     package init(
         _ client: ClientConfiguration, _ settings: ProducerConfiguration, runtime: ClientRuntime
     ) {
-        let driver = ClientDriver(client, producer: settings, runtime: runtime)
-        appender = LoopBound(Appender(driver, state), on: runtime.loop)
+        let producer = LoopProducer(client, producer: settings, runtime: runtime)
+        appender = LoopBound(Appender(producer, state), on: runtime.loop)
     }
 
     func setOptions(_ options: Options) { state.withLock { $0.options = options } }
@@ -76,7 +76,7 @@ package final class TaskProducer: Sendable {
 
     /// Blocks until Kafka has all submitted records. Returns false after `timeout`.
     package func waitUntilAcknowledged(for timeout: Duration) throws(ConnectError) -> Bool {
-        appender.post { $0.driver.flush() }
+        appender.post { $0.producer.flush() }
         return try wait(for: timeout) { $0.batches.isEmpty }
     }
 
@@ -99,49 +99,37 @@ package final class TaskProducer: Sendable {
     func beginTransaction() { appender.post { $0.beginTransaction() } }
 
     func perform(_ operation: TransactionOperation) -> Promise<ClientError?> {
-        appender.promise { $0.driver.perform(operation, then: $1) }
+        appender.promise { $0.producer.perform(operation, then: $1) }
     }
 
-    package func close() { appender.post { $0.driver.close() } }
+    package func close() { appender.post { $0.producer.close() } }
 }
 
 /// The part of a `TaskProducer` that is confined to the event loop.
 private final class Appender {
-    let driver: ClientDriver
+    let producer: LoopProducer
     private let state: ConditionMonitor<TaskProducer.State>
-    private var batches: [ArraySlice<ProducerRecord>] = []
+
     private var nextToken: UInt64 = 0
     private var hasFailed = false
 
-    init(_ driver: ClientDriver, _ state: ConditionMonitor<TaskProducer.State>) {
-        (self.driver, self.state) = (driver, state)
-        driver.onBufferAvailable = { [weak self] in self?.drain() }
-        driver.onDelivery = { [weak self] in self?.delivered($0) }
+    init(_ producer: LoopProducer, _ state: ConditionMonitor<TaskProducer.State>) {
+        (self.producer, self.state) = (producer, state)
+        // Records wait for buffer space for as long as they may wait for Kafka.
+        producer.queueTimeout = .milliseconds(Int32.max)
+        producer.onDelivery = { [weak self] in self?.delivered($0) }
     }
 
     func beginTransaction() {
-        do { try driver.beginTransaction() } catch { failed([], error) }
+        do { try producer.beginTransaction() } catch { failed([], error) }
     }
 
     func append(_ records: [ProducerRecord]) {
-        batches.append(records[...])
-        drain()
-    }
-
-    private func drain() {
-        while !batches.isEmpty {
-            while let record = batches[0].first {
-                guard !hasFailed else { return }
-                do { if try driver.send(record, token: nextToken) == .bufferFull { return } } catch
-                {
-                    failed([nextToken], error)
-                }
-                nextToken += 1
-                batches[0].removeFirst()
-            }
-            batches.removeFirst()
-            state.changeAndWakeAll { $0.backlog -= 1 }
+        for record in records where !hasFailed {
+            producer.send(record, token: nextToken)
+            nextToken += 1
         }
+        producer.whenBuffered { [state] in state.changeAndWakeAll { $0.backlog -= 1 } }
     }
 
     private func delivered(_ report: DeliveryReport) {
@@ -150,7 +138,7 @@ private final class Appender {
         case .written(let base, _):
             state.changeAndWakeAll { state in
                 state.batches.acknowledge(report.tokens)
-                state.lastProgress = driver.runtime.loop.now
+                state.lastProgress = producer.loop.now
                 guard state.options.keepsReceipts else { return }
                 for (index, token) in report.tokens.enumerated() {
                     let position = RecordPosition(
@@ -163,6 +151,7 @@ private final class Appender {
     }
 
     private func failed(_ tokens: [UInt64], _ error: ClientError) {
+        guard !hasFailed else { return }
         state.changeAndWakeAll { state in
             // An error for a batch of several records does not show which of them is invalid.
             guard error.rejectsRecord, tokens.count == 1, let onSkipped = state.options.onSkipped
@@ -174,6 +163,7 @@ private final class Appender {
             state.batches.acknowledge(tokens)
             if state.options.keepsReceipts { state.receipts += tokens.map { ($0, nil) } }
         }
+        if hasFailed { producer.failQueuedRecords(with: .cancelled) }
     }
 }
 

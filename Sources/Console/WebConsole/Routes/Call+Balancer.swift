@@ -40,7 +40,7 @@ extension Call {
         request.resources = [resource]
         var (stored, hasBalancer) = ([String: String](), false)
         for result in try await view.reader.send(request, to: .node(broker)).message.results {
-            try result.errorCode.throwIfFailure(result.errorMessage)
+            try result.errorCode.check(result.errorMessage)
             for config in result.configs where config.value != nil {
                 if config.name == Self.balancerEnableKey { hasBalancer = true }
                 if config.configSource == ConfigSource.dynamicDefaultBroker.rawValue {

@@ -255,7 +255,7 @@ extension Call {
         let versions = 3...DescribeConfigsRequest.validVersions.upperBound
         let results = try await view.reader.send(request, to: destination, versions: versions)
             .message.results
-        for result in results { try result.errorCode.throwIfFailure(result.errorMessage) }
+        for result in results { try result.errorCode.check(result.errorMessage) }
         return results.flatMap(\.configs).sorted { $0.name < $1.name }.map { config in
             let source = ConfigSource(rawValue: config.configSource) ?? .unknown
             return object([

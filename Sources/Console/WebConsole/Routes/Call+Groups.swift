@@ -192,7 +192,7 @@ extension Call {
         else {
             throw APIError(.unavailable, "The coordinator's response contains no group.")
         }
-        try group.errorCode.throwIfFailure(group.errorMessage)
+        try group.errorCode.check(group.errorMessage)
         let parts = group.topology?.subtopologies ?? []
         func json(_ tasks: [StreamsGroupDescribeResponse.TaskIds]) -> [JSONValue] {
             tasks.map {

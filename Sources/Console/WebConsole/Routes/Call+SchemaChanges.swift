@@ -58,9 +58,7 @@ extension Call {
         await view.topology.invalidate()
         if try await view.topology.value().allowsOnCluster(.alter) { return }
         if let name = Self.topicName(of: subject) {
-            var (request, topic) = (MetadataRequest(), MetadataRequest.MetadataRequestTopic())
-            topic.name = name
-            (request.topics, request.allowAutoTopicCreation) = ([topic], false)
+            var request = MetadataRequest(names: [name])
             request.includeTopicAuthorizedOperations = true
             let operations = try await admin.send(request).message.topics.first?
                 .topicAuthorizedOperations

@@ -7,58 +7,46 @@ internal import Records
 internal import Wire
 internal import WireMessages
 
-/// The producer of the schemas topic. It sends Produce requests itself, because `WriterFence` chooses the producer ID,
+/// The producer of the schemas topic. It encodes its own batches, because `WriterFence` chooses the producer ID,
 /// the epoch and the sequence numbers.
 final class BatchAppender {
     private static let attemptTimeout = Duration.seconds(5)
     private static let retryBackoff = Duration.milliseconds(100)
 
-    private let topic: Identifier
-    private let client: ClientDriver
+    private let partition: TopicPartition
+    private let client: LoopAdmin
 
     init(_ configuration: ServiceConfiguration, runtime: ClientRuntime) {
-        topic = configuration.settings.topic
-        client = ClientDriver(configuration.client, runtime: runtime)
+        partition = TopicPartition(configuration.settings.topic, 0)
+        client = LoopAdmin(configuration.client, runtime: runtime)
     }
 
-    private var loop: any EventLoop { client.runtime.loop }
+    private var loop: any EventLoop { client.loop }
 
     /// Appends a batch with `acks=all`, and passes the offset of its last record to `then`. Retriable errors are
     /// retried until `deadline`. After an error, the batch may or may not be in the log.
     func append(
         _ batch: FencedBatch, until deadline: Instant,
-        then: @escaping ClientDriver.Completion<Offset>
+        then: @escaping LoopAdmin.Completion<Offset>
     ) {
-        let retry = { [self] (error: ClientError) in
-            guard error.isTransient, loop.now + Self.retryBackoff < deadline else {
-                return then(.failure(error))
-            }
-            loop.scheduleTimer(at: loop.now + Self.retryBackoff) {
-                self.append(batch, until: deadline, then: then)
-            }
-        }
-        client.leaders(of: topic) { [self] result in
-            guard let leader = result.value?.first, leader != .none, loop.now < deadline else {
-                return retry(result.error ?? .rejected(.leaderNotAvailable, message: nil))
-            }
-            client.request(
-                request(for: batch), to: .node(leader), versions: 3...12,
-                within: Self.attemptTimeout
-            ) { result in
-                guard let partition = result.value?.responses.first?.partitionResponses.first else {
-                    return retry(result.error ?? .rejected(.unknownServerError, message: nil))
+        client.sendToLeaders(.produce(encode(batch), to: partition), within: Self.attemptTimeout) {
+            [self] results in
+            switch results.flatMap({ $0[partition] ?? .failure(.closed) }) {
+            case .success(let base):
+                then(.success(Offset(base.rawValue &+ Int64(batch.records.count - 1))))
+            case .failure(let error)
+            where error.isTransient && loop.now + Self.retryBackoff < deadline:
+                loop.scheduleTimer(at: loop.now + Self.retryBackoff) {
+                    self.append(batch, until: deadline, then: then)
                 }
-                guard partition.errorCode == .none else {
-                    return retry(.rejected(partition.errorCode, message: partition.errorMessage))
-                }
-                then(.success(Offset(partition.baseOffset &+ Int64(batch.records.count - 1))))
+            case .failure(let error): then(.failure(error))
             }
         }
     }
 
     func close() { client.close() }
 
-    private func request(for batch: FencedBatch) -> ProduceRequest {
+    private func encode(_ batch: FencedBatch) -> SharedBytes {
         var options = RecordBatchBuilder.Options()
         (options.producerID, options.producerEpoch) = (batch.producerID, batch.producerEpoch)
         options.baseSequence = batch.baseSequence
@@ -66,15 +54,9 @@ final class BatchAppender {
         for record in batch.records {
             builder.append(timestamp: loop.wallTime, key: record.key, value: record.value)
         }
-        var partition = ProduceRequest.PartitionProduceData()
-        do { partition.records = try builder.finish() } catch {
+        do { return try builder.finish() } catch {
             preconditionFailure("an uncompressed batch cannot fail to compress: \(error)")
         }
-        var data = ProduceRequest.TopicProduceData()
-        (data.name, data.partitionData) = (topic, [partition])
-        var request = ProduceRequest()
-        (request.acks, request.topicData) = (-1, [data])
-        request.timeoutMs = Int32(Self.attemptTimeout.inMilliseconds)
-        return request
+
     }
 }

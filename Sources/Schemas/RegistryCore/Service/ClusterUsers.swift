@@ -63,7 +63,7 @@ final class ClusterUsers {
         } else {
             client.credentials = .plain(user: user, password: password)
         }
-        let session = UserSession(ClientDriver(client, runtime: runtime))
+        let session = UserSession(LoopAdmin(client, runtime: runtime))
         session.loadPermissions(of: []) { [self] result in
             guard case .failure(let error) = result else { return add(session, for: credentials) }
             session.close()
@@ -102,15 +102,15 @@ final class UserSession {
     let createdAt: Instant
     /// False after an error, so that the next request logs in again.
     private(set) var isUsable = true
-    private let client: ClientDriver
+    private let client: LoopAdmin
     private var cache = TopicPermissions()
     private var cacheExpiresAt = Instant.zero
 
-    init(_ client: ClientDriver) { (self.client, createdAt) = (client, client.runtime.loop.now) }
+    init(_ client: LoopAdmin) { (self.client, createdAt) = (client, client.loop.now) }
 
     /// The permissions that were loaded recently.
     var recentPermissions: TopicPermissions {
-        client.runtime.loop.now < cacheExpiresAt ? cache : [:]
+        client.loop.now < cacheExpiresAt ? cache : [:]
     }
 
     /// Requests the user's authorized operations (KIP-430). The topics need not exist.
@@ -119,15 +119,12 @@ final class UserSession {
         then: @escaping (Result<TopicPermissions, RegistryError>) -> Void
     ) {
         let names = topics.prefix(Self.topicsPerRequestMax)
-        var request = MetadataRequest()
-        request.topics = names.map { name in
-            var topic = MetadataRequest.MetadataRequestTopic()
-            topic.name = name
-            return topic
-        }
-        (request.allowAutoTopicCreation, request.includeTopicAuthorizedOperations) = (false, true)
-        client.request(request, versions: 8...13, within: Self.requestTimeout) { [self] result in
-            guard let response = result.value else { return then(.failure(fail(result.error))) }
+        var request = MetadataRequest(names: Array(names))
+        request.includeTopicAuthorizedOperations = true
+        client.send(request, versions: 8...13, within: Self.requestTimeout) { [self] result in
+            guard let response = result.value?.message else {
+                return then(.failure(fail(result.error)))
+            }
             var loaded = loaded
             for name in names { loaded[name] = 0 }
             for topic in response.topics where topic.errorCode != .topicAuthorizationFailed {
@@ -136,7 +133,7 @@ final class UserSession {
             guard names.count == topics.count else {
                 return loadPermissions(of: topics.dropFirst(names.count), into: loaded, then: then)
             }
-            let now = client.runtime.loop.now
+            let now = client.loop.now
             if now >= cacheExpiresAt { (cache, cacheExpiresAt) = ([:], now + Self.cacheLifetime) }
             cache.merge(loaded) { $1 }
             then(.success(loaded))

@@ -1,16 +1,15 @@
 internal import Bytes
-internal import ClientRuntime
+public import ClientRuntime
 internal import Model
 internal import Ports
 internal import Telemetry
-internal import Wire
 internal import WireMessages
 
 /// The driver of a `WriterElection`. It turns the effects into requests of the classic group protocol.
 final class ElectionDriver {
     private var election: WriterElection
     private let groupID: Identifier
-    private let connection: GroupConnection
+    private let member: ClassicGroupMember
     private let loop: any EventLoop
     private let log: Log
     private let isWriterGauge: Gauge
@@ -22,8 +21,11 @@ final class ElectionDriver {
         election = WriterElection(configuration.election)
         (groupID, loop, self.log) = (configuration.settings.groupID, runtime.loop, log)
         isWriterGauge = metrics.gauge(MetricCatalog.registryIsWriter)
-        connection = GroupConnection(
-            groupID: groupID, client: configuration.client, runtime: runtime, log: log)
+        let timeout = configuration.election.sessionTimeout
+        member = ClassicGroupMember(
+            groupID: groupID, protocolType: WriterElection.protocolType, sessionTimeout: timeout,
+            rebalanceTimeout: timeout, client: configuration.client, runtime: runtime, log: log)
+        member.instanceID = configuration.election.instanceID
         advance()
     }
 
@@ -48,21 +50,17 @@ final class ElectionDriver {
 
     func leave(within limit: Duration, then: @escaping () -> Void) {
         isClosed = true
-        connection.leave(
-            as: election.memberID, coordinator: election.coordinator, within: limit, then: then)
+        member.leave(
+            election, within: limit, then: then)
     }
-
-    /// The timeout of requests to which the coordinator responds at once. Several of them fit into a session.
-    private var shortTimeout: Duration { election.configuration.sessionTimeout / 4 }
-    private var rebalanceTimeout: Duration { election.configuration.sessionTimeout + shortTimeout }
 
     private func advance() {
         guard !isClosed else { return }
         isWriterGauge.set(isWriter ? 1 : 0)
         switch election.advance(now: loop.now) {
         case .findCoordinator?:
-            connection.disconnect()
-            connection.findCoordinator(within: shortTimeout) { [self] endpoint in
+            member.disconnect()
+            member.findCoordinator { [self] endpoint in
                 election.coordinatorFound(endpoint, now: loop.now)
                 advance()
             }
@@ -77,73 +75,45 @@ final class ElectionDriver {
     }
 
     private func join(_ metadata: SharedBytes) {
-        var offered = JoinGroupRequest.JoinGroupRequestProtocol()
-        (offered.name, offered.metadata) = (WriterElection.protocolName, metadata)
-        var request = JoinGroupRequest()
-        (request.groupID, request.memberID) = (groupID, election.memberID)
-        request.groupInstanceID = election.configuration.instanceID
-        (request.protocolType, request.protocols) = (WriterElection.protocolType, [offered])
-        request.sessionTimeoutMs = Int32(
-            clamping: election.configuration.sessionTimeout.inMilliseconds)
-        request.rebalanceTimeoutMs = request.sessionTimeoutMs
-        send(request, within: rebalanceTimeout) { [self] response in
-            guard response.errorCode == .none else {
-                return fail("JoinGroup", response.errorCode, assignedID: response.memberID)
-            }
+        member.join(election, protocols: [(WriterElection.protocolName, metadata)]) {
+            [self] result in
+            guard let response = result.value else { return fail(result.error) }
             election.joined(
                 as: response.memberID, generation: response.generationID,
                 members: response.members.map { ($0.memberID, $0.metadata) })
-        }
-    }
-
-    private func sync(_ members: [Identifier], _ assignment: SharedBytes) {
-        var request = SyncGroupRequest()
-        (request.groupID, request.memberID, request.generationID) = (
-            groupID, election.memberID, election.generation
-        )
-        request.groupInstanceID = election.configuration.instanceID
-        (request.protocolType, request.protocolName) = (
-            WriterElection.protocolType, WriterElection.protocolName
-        )
-        request.assignments = members.map { member in
-            var entry = SyncGroupRequest.SyncGroupRequestAssignment()
-            (entry.memberID, entry.assignment) = (member, assignment)
-            return entry
-        }
-        send(request, within: rebalanceTimeout) { [self] response in
-            guard response.errorCode == .none else { return fail("SyncGroup", response.errorCode) }
-            election.synced(assignment: response.assignment, now: loop.now)
-            log.info(
-                "writerElected",
-                ["writer": response.assignment.utf8 ?? "", "generation": election.generation])
-        }
-    }
-
-    private func heartbeat() {
-        var request = HeartbeatRequest()
-        (request.groupID, request.memberID, request.generationID) = (
-            groupID, election.memberID, election.generation
-        )
-        request.groupInstanceID = election.configuration.instanceID
-        send(request, within: shortTimeout) { [self] response in
-            guard response.errorCode == .none else { return fail("Heartbeat", response.errorCode) }
-            election.heartbeatSucceeded(now: loop.now)
-        }
-    }
-
-    private func send<Request: RequestMessage>(
-        _ request: Request, within limit: Duration, handle: @escaping (Request.Response) -> Void
-    ) {
-        connection.send(request, to: election.coordinator, within: limit, handle: handle) {
-            [self] isHandled in
-            if !isHandled { election.requestFailed(nil, now: loop.now) }
             advance()
         }
     }
 
-    private func fail(_ api: String, _ code: ErrorCode, assignedID: Identifier = "") {
-        election.requestFailed(code, assignedID: assignedID, now: loop.now)
-        guard code == election.lastError else { return connection.report(api, code: code) }
-        log.write(.warn, "writerElectionBlocked", peer: groupID.text, ["cause": diagnosis])
+    private func sync(_ members: [Identifier], _ assignment: SharedBytes) {
+        member.sync(
+            election, protocolName: WriterElection.protocolName,
+            assignments: members.map { ($0, assignment) }
+        ) { [self] result in
+            guard let response = result.value else { return fail(result.error) }
+            election.synced(assignment: response.assignment, now: loop.now)
+            log.info(
+                "writerElected",
+                ["writer": response.assignment.utf8 ?? "", "generation": election.generation])
+            advance()
+        }
+    }
+
+    private func heartbeat() {
+        member.heartbeat(election) { [self] result in
+            guard result.error == nil else { return fail(result.error) }
+            election.heartbeatSucceeded(now: loop.now)
+            advance()
+        }
+    }
+
+    private func fail(_ failure: ClassicGroupMember.Failure?) {
+        election.requestFailed(failure?.code, assignedID: failure?.assignedID ?? "", now: loop.now)
+        if let code = failure?.code, code == election.lastError {
+            log.write(.warn, "writerElectionBlocked", peer: groupID.text, ["cause": diagnosis])
+        }
+        advance()
     }
 }
+
+extension WriterElection: ClassicGroupSession {}

@@ -4,8 +4,6 @@ internal import Model
 internal import Ports
 internal import Synchronization
 internal import Telemetry
-internal import Wire
-internal import WireMessages
 
 /// The reader of the schemas topic, which replays it into the store. A topic that does not exist counts as empty.
 final class SchemaLog {
@@ -18,7 +16,6 @@ final class SchemaLog {
         let then: Completion
     }
 
-    private static let adminTimeout = Duration.seconds(5)
     private static let retryBackoff = Duration.milliseconds(200)
 
     /// The ID of the Kafka cluster, or an empty string until the first round has succeeded.
@@ -36,8 +33,8 @@ final class SchemaLog {
     private let store: SharedStore
     private let log: Log
     private let skippedRecords: Counter
-    private let admin: ClientDriver
-    private let reader: TopicReader
+    private let admin: LoopAdmin
+    private let reader: CompactedTopic
     private var topic: InternalTopic
     private var nextOffset = Offset.zero
     private var waiters: [Int: Waiter] = [:]
@@ -56,11 +53,13 @@ final class SchemaLog {
         (topic.needsTotalOrder, topic.contents, topic.settings) = (
             true, "schemas", configuration.topicSettings
         )
-        admin = ClientDriver(configuration.client, runtime: runtime)
-        reader = TopicReader(topic, client: configuration.client, runtime: runtime, log: log)
+        topic.deletionRemedy =
+            "Restore the topic or delete its replacement, and restart the registry."
+        admin = LoopAdmin(configuration.client, runtime: runtime, attemptTimeout: .seconds(5))
+        reader = CompactedTopic(topic, client: configuration.client, runtime: runtime, log: log)
     }
 
-    private var loop: any EventLoop { admin.runtime.loop }
+    private var loop: any EventLoop { admin.loop }
 
     /// Calls `then` once the store has all records that were written before this call. Concurrent calls share a round.
     func catchUp(until deadline: Instant, then: @escaping Completion) {
@@ -105,7 +104,7 @@ final class SchemaLog {
         behindSince = behindSince ?? loop.now
         let finish = { [self, last = waiterCount] (error: ClientError?) in
             lastFailure = error
-            if let error, error.isTransient {
+            if let error, error.isTransient, reader.deletion == nil {
                 log.write(.warn, "schemasTopicUnavailable", peer: topic.name.text, ["cause": error])
                 loop.scheduleTimer(at: loop.now + Self.retryBackoff) { self.startRound() }
                 return
@@ -125,25 +124,22 @@ final class SchemaLog {
         if isOpen { reader.readToEnd(then: finish) } else { open(then: finish) }
     }
 
-    private func open(then: @escaping TopicReader.Completion) {
-        var request = MetadataRequest()
-        request.topics = [MetadataRequest.MetadataRequestTopic()]
-        request.topics?[0].name = topic.name
-        request.allowAutoTopicCreation = false
-        admin.request(request, versions: 4...13, within: Self.adminTimeout) { [self] result in
-            guard let response = result.value else { return then(result.error) }
-            clusterID = response.clusterID ?? ""
-            guard response.topics.first?.errorCode == .unknownTopicOrPartition else {
+    private func open(then: @escaping CompactedTopic.Completion) {
+        admin.metadata(of: [topic.name]) { [self] result in
+            guard let metadata = result.value else { return then(result.error) }
+            clusterID = metadata.clusterID
+            guard case .failure(.rejected(.unknownTopicOrPartition, _)) = metadata.topic(topic.name)
+            else {
                 return startReader(then: then)
             }
             guard createsTopic else { return then(nil) }
-            create(brokerCount: response.brokers.count) { [self] error in
+            create(brokerCount: metadata.brokers.count) { [self] error in
                 if let error { then(error) } else { startReader(then: then) }
             }
         }
     }
 
-    private func create(brokerCount: Int, then: @escaping TopicReader.Completion) {
+    private func create(brokerCount: Int, then: @escaping CompactedTopic.Completion) {
         var created = topic
         if !configuration.requiresReplicationFactor, brokerCount < topic.replicationFactor {
             created.replicationFactor = Int16(max(brokerCount, 1))
@@ -154,10 +150,10 @@ final class SchemaLog {
                     "remedy": "Add replicas to \(topic.name) when the cluster has more brokers.",
                 ])
         }
-        admin.createTopic(created, then: then)
+        admin.createTopic(created.newTopic) { then($0.error) }
     }
 
-    private func startReader(then: @escaping TopicReader.Completion) {
+    private func startReader(then: @escaping CompactedTopic.Completion) {
         reader.start(
             receive: { [weak self] in self?.apply(key: $0, value: $1, at: $2) },
             then: { [self] error in

@@ -9,7 +9,7 @@ final class LatestOffsetProbe: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
     private let host: SimulatedClientHost
     private let checker: InvariantChecker
-    private var driver: ClientDriver?
+    private var admin: LoopAdmin?
 
     init(on cluster: SimulatedCluster) {
         host = cluster.makeClient()
@@ -21,20 +21,17 @@ final class LatestOffsetProbe: @unchecked Sendable {
     /// - Parameter acknowledged: The end offset of the records acknowledged so far.
     func sendProbe(_ leadership: ObservedLeadership, acknowledged: Offset) {
         host.run { [self] in
-            if driver == nil { driver = ClientDriver(host.configuration, runtime: host.runtime) }
-            var partition = ListOffsetsRequest.ListOffsetsPartition()
-            partition.partitionIndex = leadership.topicPartition.partition
-            partition.timestamp = -1
-            var topic = ListOffsetsRequest.ListOffsetsTopic()
-            topic.name = leadership.topicPartition.topic
-            topic.partitions = [partition]
-            var request = ListOffsetsRequest()
-            request.replicaID = -1
-            request.topics = [topic]
-            driver?.call(
-                OutgoingRequest(request, versions: 7...7), to: .node(leadership.node)
-            ) { [self] result in
-                let response: ListOffsetsResponse? = SimulatedAdmin.decodedResponse(result)
+            if admin == nil { admin = LoopAdmin(host.configuration, runtime: host.runtime) }
+            let partition = leadership.topicPartition
+            let request = ListOffsetsRequest(
+                replicaID: -1,
+                topics: [
+                    .init(
+                        name: partition.topic,
+                        partitions: [.init(partitionIndex: partition.partition, timestamp: -1)])
+                ])
+            admin?.send(request, to: .node(leadership.node), versions: 7...7) { [self] result in
+                let response = result.value?.message
                 guard let partitionResult = response?.topics.first?.partitions.first,
                     partitionResult.errorCode == .none
                 else { return }

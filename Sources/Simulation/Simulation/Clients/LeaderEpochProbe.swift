@@ -1,4 +1,3 @@
-internal import Bytes
 internal import ClientRuntime
 internal import Model
 internal import Wire
@@ -11,7 +10,7 @@ public final class LeaderEpochProbe: @unchecked Sendable {
 
     private let host: SimulatedClientHost
     private let report: (String) -> Void
-    private var driver: ClientDriver?
+    private var admin: LoopAdmin?
 
     /// Creates a leader epoch probe that runs on `host`.
     ///
@@ -24,7 +23,7 @@ public final class LeaderEpochProbe: @unchecked Sendable {
     /// Sends Fetch and OffsetForLeaderEpoch requests with the previous epoch and with an epoch far in the future.
     func sendProbe(_ leadership: ObservedLeadership) {
         host.run { [self] in
-            if driver == nil { driver = ClientDriver(host.configuration, runtime: host.runtime) }
+            if admin == nil { admin = LoopAdmin(host.configuration, runtime: host.runtime) }
             let epoch = leadership.epoch.rawValue
             for wrongEpoch in [epoch - 1, epoch + 1_000_000] where wrongEpoch >= 0 {
                 fetch(leadership, wrongEpoch)
@@ -70,21 +69,15 @@ public final class LeaderEpochProbe: @unchecked Sendable {
         _ request: Request, versions: ClosedRange<Int16>, _ leadership: ObservedLeadership,
         _ wrongEpoch: Int32, error: @escaping @Sendable (Request.Response) -> ErrorCode?
     ) {
-        driver?.call(
-            OutgoingRequest(request, versions: versions), to: .node(leadership.node)
-        ) { [report] result in
-            guard case .success(let reply) = result else { return }
-            do throws(DecodeError) {
-                var reader = ByteReader(reply.body)
-                let response = try Request.Response(from: &reader, version: reply.version)
-                guard error(response) == ErrorCode.none else { return }
-                report(
-                    "\(leadership.topicPartition): node \(leadership.node.rawValue), which led epoch "
-                        + "\(leadership.epoch.rawValue), served \(Request.apiKey) of epoch \(wrongEpoch)"
-                )
-            } catch {
-                report("\(Request.apiKey): cannot decode the response: \(error)")
+        admin?.send(request, to: .node(leadership.node), versions: versions) { [report] result in
+            if case .malformedResponse? = result.error { report("\(result.error ?? .closed)") }
+            guard let response = result.value?.message, error(response) == ErrorCode.none else {
+                return
             }
+            report(
+                "\(leadership.topicPartition): node \(leadership.node.rawValue), which led epoch "
+                    + "\(leadership.epoch.rawValue), served \(Request.apiKey) of epoch \(wrongEpoch)"
+            )
         }
     }
 }

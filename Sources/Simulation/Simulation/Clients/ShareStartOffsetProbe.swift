@@ -15,7 +15,7 @@ final class ShareStartOffsetProbe: @unchecked Sendable {
     private let topic: Identifier
     private let partitions: [Int32]
     private let history: ShareGroupHistory
-    private var driver: ClientDriver?
+    private var admin: LoopAdmin?
     private var coordinator: BrokerID?
 
     init(
@@ -31,7 +31,7 @@ final class ShareStartOffsetProbe: @unchecked Sendable {
 
     func start() {
         host.run { [self] in
-            driver = ClientDriver(host.configuration, runtime: host.runtime)
+            admin = LoopAdmin(host.configuration, runtime: host.runtime)
             sendProbe()
         }
     }
@@ -51,13 +51,11 @@ final class ShareStartOffsetProbe: @unchecked Sendable {
         one.topics = [topic]
         var request = DescribeShareGroupOffsetsRequest()
         request.groups = [one]
-        driver?.call(
-            OutgoingRequest(request), to: .node(coordinator), within: Self.requestTimeout
+        admin?.send(
+            request, to: .node(coordinator), within: Self.requestTimeout
         ) { [weak self] result in
             guard let self else { return }
-            let response: DescribeShareGroupOffsetsResponse? = SimulatedAdmin.decodedResponse(
-                result)
-            if let group = response?.groups.first, group.errorCode == .none {
+            if let group = result.value?.message.groups.first, group.errorCode == .none {
                 recordStartOffsets(group)
             } else {
                 self.coordinator = nil
@@ -81,8 +79,8 @@ final class ShareStartOffsetProbe: @unchecked Sendable {
     }
 
     private func findCoordinator() {
-        driver?.findCoordinator(of: group, within: Self.requestTimeout) { [weak self] found in
-            self?.coordinator = found
+        admin?.findCoordinator(of: group, within: Self.requestTimeout) { [weak self] found in
+            self?.coordinator = found.value?.id
             self?.scheduleNextProbe()
         }
     }

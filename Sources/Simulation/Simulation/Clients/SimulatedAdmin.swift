@@ -1,4 +1,3 @@
-internal import Bytes
 internal import ClientRuntime
 public import Model
 internal import Ports
@@ -14,7 +13,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
 
     private let host: SimulatedClientHost
     private let timeline: Timeline
-    private var driver: ClientDriver?
+    private var admin: LoopAdmin?
     private var pendingCount = 0
     /// The number of requests sent, including retries.
     private(set) var attemptCount = 0
@@ -37,19 +36,11 @@ public final class SimulatedAdmin: @unchecked Sendable {
         settings: [(name: String, value: String)] = [], through node: BrokerID? = nil,
         then: @escaping () -> Void = {}
     ) {
-        var topic = CreateTopicsRequest.CreatableTopic()
-        topic.name = name
-        topic.numPartitions = partitionCount
-        topic.replicationFactor = replicationFactor
-        topic.configs = settings.map { setting in
-            var config = CreateTopicsRequest.CreatableTopicConfig()
-            config.name = setting.name
-            config.value = setting.value
-            return config
-        }
-        var request = CreateTopicsRequest()
+        let topic = NewTopic(
+            name: name, partitionCount: partitionCount, replicationFactor: replicationFactor,
+            configs: settings.map { ConfigSetting($0, $1) })
+        var request = NewTopic.request(creating: [topic])
         request.timeoutMs = Self.serverTimeout
-        request.topics = [topic]
         perform("create \(name)", request, to: node.map { .node($0) } ?? .any) { [self] response in
             let error = response.topics.first?.errorCode ?? .unknownServerError
             guard error == .none || error == .topicAlreadyExists else { return error }
@@ -220,7 +211,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
         pendingCount += 1
         let handler = ResponseHandler(handler)
         host.run { [self] in
-            if driver == nil { driver = ClientDriver(host.configuration, runtime: host.runtime) }
+            if admin == nil { admin = LoopAdmin(host.configuration, runtime: host.runtime) }
             timeline.add("admin: \(operation)")
             sendAttempt(operation, request, to: destination, attemptsLeft: attemptsMax, handler)
         }
@@ -240,9 +231,9 @@ public final class SimulatedAdmin: @unchecked Sendable {
         _ handler: ResponseHandler<Request.Response>
     ) {
         attemptCount += 1
-        driver?.call(OutgoingRequest(request), to: destination) { [weak self] result in
+        admin?.send(request, to: destination) { [weak self] result in
             guard let self else { return }
-            if let response: Request.Response = Self.decodedResponse(result) {
+            if let response = result.value?.message {
                 let error = handler.errorCode(response)
                 guard error != .none else {
                     timeline.add("admin: done: \(operation)")
@@ -265,16 +256,4 @@ public final class SimulatedAdmin: @unchecked Sendable {
         }
     }
 
-    /// Decodes the response. Returns nil if the request failed or the response is malformed.
-    static func decodedResponse<Response: ResponseMessage>(
-        _ result: Result<CallResponse, ClientError>
-    ) -> Response? {
-        guard case .success(let response) = result else { return nil }
-        do throws(DecodeError) {
-            var reader = ByteReader(response.body)
-            return try Response(from: &reader, version: response.version)
-        } catch {
-            return nil
-        }
-    }
 }

@@ -12,7 +12,7 @@ public final class SimulatedConsumer: @unchecked Sendable {
     private let rack: Identifier
     private let isolation: IsolationLevel
     private let timeline: Timeline
-    private var driver: ClientDriver?
+    private var consumer: LoopConsumer?
     /// The records read so far, by partition.
     public private(set) var records: [TopicPartition: [(offset: Offset, text: String)]] = [:]
     /// A callback that is invoked for each record that the consumer receives.
@@ -38,15 +38,16 @@ public final class SimulatedConsumer: @unchecked Sendable {
             var configuration = ConsumerConfiguration.fromBeginning
             configuration.rack = rack
             configuration.isolationLevel = isolation
-            driver = host.makeConsumer(configuration) { [unowned self] in take() }
-            driver?.assign(topicPartitions.map { (partition: $0, start: .reset(.earliest)) })
+            consumer = host.makeConsumer(configuration)
+            consumer?.onRecords = { [unowned self] in take() }
+            consumer?.assign(topicPartitions.map { (partition: $0, start: .reset(.earliest)) })
         }
     }
 
     private func take() {
-        guard let driver else { return }
+        guard let consumer else { return }
         do throws(ClientError) {
-            for chunk in try driver.take() {
+            for chunk in try consumer.take() {
                 try chunk.forEachRecord { record in
                     let text = record.value?.utf8 ?? "no text"
                     records[chunk.partition, default: []].append((record.offset, text))
@@ -64,7 +65,7 @@ public final class SimulatedConsumer: @unchecked Sendable {
     public func hasReached(_ history: ProduceConsumeHistory) -> Bool {
         topicPartitions.allSatisfy { topicPartition in
             // Retention may have deleted the remaining records, in which case the position skips past them.
-            let next = history.allowsRetention ? driver?.position(of: topicPartition) : nil
+            let next = history.allowsRetention ? consumer?.position(of: topicPartition) : nil
             return max(positions[topicPartition] ?? .zero, next ?? .zero)
                 >= history.end(of: topicPartition)
         }
@@ -72,8 +73,8 @@ public final class SimulatedConsumer: @unchecked Sendable {
 
     public func close() {
         host.run { [self] in
-            driver?.close()
-            driver = nil
+            consumer?.close()
+            consumer = nil
         }
     }
 }

@@ -28,7 +28,7 @@ public final class SimulatedGroupConsumer: SimulatedGroupMember, @unchecked Send
     private let configuration: ConsumerConfiguration
     private let topic: Identifier
     private let history: GroupHistory
-    private var driver: ClientDriver?
+    private var consumer: LoopConsumer?
     /// The next offset to read in each owned partition.
     private var positions: [TopicPartition: Offset] = [:]
     private var isCommitting = false
@@ -54,15 +54,16 @@ public final class SimulatedGroupConsumer: SimulatedGroupMember, @unchecked Send
 
     public func start() {
         host.run { [self] in
-            let driver = host.makeConsumer(configuration) { [unowned self] in recordsArrived() }
-            self.driver = driver
-            driver.onRebalance = { [unowned self] in handleRebalance($0) }
+            let consumer = host.makeConsumer(configuration)
+            consumer.onRecords = { [unowned self] in recordsArrived() }
+            self.consumer = consumer
+            consumer.onRebalance = { [unowned self] in handleRebalance($0) }
             do throws(ClientError) {
-                try driver.subscribe(.topics([topic]))
+                try consumer.subscribe(.topics([topic]))
             } catch {
                 preconditionFailure("the consumer cannot subscribe: \(error)")
             }
-            driver.pollStarted()
+            consumer.markPollStarted()
             tick()
         }
     }
@@ -70,7 +71,7 @@ public final class SimulatedGroupConsumer: SimulatedGroupMember, @unchecked Send
     /// Commits offsets, revokes the assignment and leaves the group.
     public func leave() {
         host.run { [self] in
-            driver?.leave { [self] in end() }
+            consumer?.close(within: .seconds(3_600)) { [self] in end() }
         }
     }
 
@@ -78,8 +79,8 @@ public final class SimulatedGroupConsumer: SimulatedGroupMember, @unchecked Send
     public func crash() { host.run { [self] in end() } }
 
     private func end() {
-        driver?.close()
-        driver = nil
+        consumer?.close()
+        consumer = nil
         positions = [:]
         instanceID = nil
         history.removeMember(number)
@@ -104,9 +105,9 @@ public final class SimulatedGroupConsumer: SimulatedGroupMember, @unchecked Send
     }
 
     private func processRecords() {
-        guard let driver else { return }
+        guard let consumer else { return }
         do throws(ClientError) {
-            let chunks = try driver.take()
+            let chunks = try consumer.take()
             guard !chunks.isEmpty else { return }
             for chunk in chunks {
                 var first: Offset?
@@ -119,18 +120,18 @@ public final class SimulatedGroupConsumer: SimulatedGroupMember, @unchecked Send
         } catch {
             history.timeline.add("member \(number): \(error)")
         }
-        guard isSlow else { return driver.pollStarted() }
+        guard isSlow else { return consumer.markPollStarted() }
         isWorking = true
         host.runtime.loop.scheduleTimer(at: host.runtime.loop.now + Self.workTime) { [weak self] in
             guard let self else { return }
             isWorking = false
-            self.driver?.pollStarted()
+            self.consumer?.markPollStarted()
             processRecords()
         }
     }
 
     private func tick() {
-        guard driver != nil else { return }
+        guard consumer != nil else { return }
         commit()
         host.runtime.loop.scheduleTimer(at: host.runtime.loop.now + Self.commitInterval) {
             [weak self] in
@@ -139,10 +140,10 @@ public final class SimulatedGroupConsumer: SimulatedGroupMember, @unchecked Send
     }
 
     private func commit() {
-        guard let driver, !isCommitting, !positions.isEmpty else { return }
+        guard let consumer, !isCommitting, !positions.isEmpty else { return }
         isCommitting = true
         let offsets = positions
-        driver.commit(offsets.mapValues { CommittedOffset($0) }, within: .seconds(5)) {
+        consumer.commit(offsets.mapValues { CommittedOffset($0) }, within: .seconds(5)) {
             [weak self] error in
             guard let self else { return }
             isCommitting = false

@@ -20,7 +20,7 @@ public final class SimulatedProducer: @unchecked Sendable {
     private let history: ProduceConsumeHistory
     private let padding: SharedBytes?
     private let timeline: Timeline
-    private var driver: ClientDriver?
+    private var client: LoopProducer?
     private var indices: [Int]
     private var nextPartition: Int32 = 0
     private var inFlight: [UInt64: ProduceConsumeHistory.Value] = [:]
@@ -54,10 +54,10 @@ public final class SimulatedProducer: @unchecked Sendable {
     public func start(every interval: Duration, burstMax: Int = 1) {
         isSending = true
         host.run { [self] in
-            let driver = ClientDriver(
+            let client = LoopProducer(
                 host.configuration, producer: configuration, runtime: host.runtime)
-            self.driver = driver
-            driver.onDelivery = { [unowned self] in delivered($0) }
+            self.client = client
+            client.onDelivery = { [unowned self] in delivered($0) }
             tick(interval, burstMax)
         }
     }
@@ -66,10 +66,10 @@ public final class SimulatedProducer: @unchecked Sendable {
     public func stop() { isSending = false }
 
     private func tick(_ interval: Duration, _ burstMax: Int) {
-        guard isSending, let driver else { return }
+        guard isSending, let client else { return }
         if inFlight.count < Self.inFlightMax {
             let count = burstMax > 1 ? host.time.randomInt(1...burstMax) : 1
-            for _ in 0..<count { send(to: nextPartition, driver) }
+            for _ in 0..<count { send(to: nextPartition, client) }
             nextPartition = (nextPartition + 1) % partitionCount
         }
         host.runtime.loop.scheduleTimer(at: host.runtime.loop.now + interval) { [weak self] in
@@ -77,7 +77,7 @@ public final class SimulatedProducer: @unchecked Sendable {
         }
     }
 
-    private func send(to partition: Int32, _ driver: ClientDriver) {
+    private func send(to partition: Int32, _ client: LoopProducer) {
         let value = ProduceConsumeHistory.Value(
             producer: number, partition: partition, index: indices[Int(partition)])
         let key =
@@ -87,7 +87,7 @@ public final class SimulatedProducer: @unchecked Sendable {
             topic: topic, partition: partition, key: key,
             value: SharedBytes(utf8: value.description))
         do throws(ClientError) {
-            guard try driver.send(record, token: nextToken) == .appended else { return }
+            guard try client.tryAppend(record, token: nextToken) else { return }
             indices[Int(partition)] += 1
             history.recordSent(value)
             inFlight[nextToken] = value

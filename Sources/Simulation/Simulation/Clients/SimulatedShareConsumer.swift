@@ -18,9 +18,9 @@ public final class SimulatedShareConsumer: @unchecked Sendable {
     private let lockDuration: Duration
     private let timeline: Timeline
     private var random: PRNG
-    private var driver: ClientDriver?
+    private var consumer: LoopShareConsumer?
     /// True while the member is processing records or waiting for their acknowledgements to complete.
-    private var isWorking = false
+
     private var isLeaving = false
     /// If true, the member accepts every record promptly.
     private var acceptsEverything = false
@@ -51,10 +51,10 @@ public final class SimulatedShareConsumer: @unchecked Sendable {
 
     func start() {
         host.run { [self] in
-            let driver = ClientDriver(
+            let consumer = LoopShareConsumer(
                 host.configuration, share: configuration, runtime: host.runtime)
-            self.driver = driver
-            driver.onRecords = { [unowned self] in processRecords() }
+            self.consumer = consumer
+
             subscribe()
             poll()
         }
@@ -67,7 +67,7 @@ public final class SimulatedShareConsumer: @unchecked Sendable {
     func leave() {
         host.run { [self] in
             isLeaving = true
-            driver?.leaveShareGroup { [self] in end() }
+            consumer?.close { [self] in end() }
         }
     }
 
@@ -76,18 +76,18 @@ public final class SimulatedShareConsumer: @unchecked Sendable {
 
     /// Cuts the host's power, so the brokers do not see the connections close.
     func losePower() {
-        driver = nil
+        consumer = nil
         host.losePower()
     }
 
     private func end() {
-        driver?.close()
-        driver = nil
+        consumer?.close()
+        consumer = nil
     }
 
     private func subscribe() {
         do throws(ClientError) {
-            try driver?.subscribeShareGroup([topic])
+            try consumer?.subscribe([topic])
         } catch {
             preconditionFailure("the share consumer cannot subscribe: \(error)")
         }
@@ -98,36 +98,27 @@ public final class SimulatedShareConsumer: @unchecked Sendable {
     private func schedule(_ delay: Duration, _ body: @escaping (SimulatedShareConsumer) -> Void) {
         let loop = host.runtime.loop
         loop.scheduleTimer(at: loop.now + delay) { [weak self] in
-            guard let self, self.driver != nil, !isLeaving else { return }
+            guard let self, self.consumer != nil, !isLeaving else { return }
             body(self)
         }
     }
 
     private func poll() {
-        do throws(ClientError) {
-            try driver?.sharePollStarted()
-        } catch {
-            preconditionFailure("all records must be acknowledged before the next poll: \(error)")
-        }
-        isWorking = false
-        processRecords()
+        consumer?.poll(timeout: .seconds(3_600)) { [weak self] in self?.process($0) }
     }
 
-    private func processRecords() {
-        guard let driver, !isWorking, !isLeaving else { return }
-        let records: [ShareRecord]
-        do throws(ClientError) {
-            records = try driver.takeShareRecords()
-        } catch {
-            timeline.add("share consumer \(number): \(error)")
+    private func process(_ result: Result<[ShareRecord], ClientError>) {
+        guard result.error != .closed else { return }
+        if case .unacknowledged? = result.error {
+            preconditionFailure("all records must be acknowledged before the next poll")
+        }
+        guard let records = result.value else {
+            timeline.add("share consumer \(number): \(result.error ?? .closed)")
             return schedule(Self.retryBackoff) {
                 $0.subscribe()
-                $0.processRecords()
+                $0.poll()
             }
         }
-        guard !records.isEmpty else { return }
-        driver.sharePollEnded()
-        isWorking = true
         for shared in records {
             let record = shared.record
             onRecord(record.value?.utf8 ?? "no text", record.partition, record.offset)
@@ -150,15 +141,14 @@ public final class SimulatedShareConsumer: @unchecked Sendable {
     private func acknowledge(_ records: [ShareRecord]) {
         do throws(ClientError) {
             for shared in records {
-                let record = shared.record
-                try driver?.acknowledge(record.partition, record.offset, randomAcknowledgeType())
+                try consumer?.acknowledge(shared, as: randomAcknowledgeType())
             }
         } catch {
             preconditionFailure("cannot acknowledge a delivered record: \(error)")
         }
         guard randomInt(0...1) == 0 else { return poll() }
-        driver?.commitAcknowledgements(within: .seconds(3)) { [weak self] _ in
-            guard let self, driver != nil, !isLeaving else { return }
+        consumer?.commit(within: .seconds(3)) { [weak self] _ in
+            guard let self, consumer != nil, !isLeaving else { return }
             poll()
         }
     }

@@ -21,7 +21,7 @@ final class SimulatedStreamThread: SimulatedGroupMember, @unchecked Sendable {
     private let group: Identifier
     private let topic: Identifier
     private let history: GroupHistory
-    private var driver: ClientDriver?
+    private var admin: LoopAdmin?
     private var coordinator: BrokerID?
     private var epoch: Int32 = 0
     private var active: Set<TopicPartition> = []
@@ -42,7 +42,7 @@ final class SimulatedStreamThread: SimulatedGroupMember, @unchecked Sendable {
 
     func start() {
         host.run { [self] in
-            driver = ClientDriver(host.configuration, runtime: host.runtime)
+            admin = LoopAdmin(host.configuration, runtime: host.runtime)
             sendHeartbeat()
         }
     }
@@ -54,7 +54,7 @@ final class SimulatedStreamThread: SimulatedGroupMember, @unchecked Sendable {
             // If the coordinator misses this request, it keeps the member until the session times out.
             let request = heartbeat(-1)
             guard let coordinator else { return end() }
-            driver?.call(
+            admin?.call(
                 OutgoingRequest(request), to: .node(coordinator), within: Self.requestTimeout
             ) { [self] _ in end() }
         }
@@ -63,8 +63,8 @@ final class SimulatedStreamThread: SimulatedGroupMember, @unchecked Sendable {
     func crash() { host.run { [self] in end() } }
 
     private func end() {
-        driver?.close()
-        driver = nil
+        admin?.close()
+        admin = nil
         history.removeMember(number)
     }
 
@@ -76,13 +76,13 @@ final class SimulatedStreamThread: SimulatedGroupMember, @unchecked Sendable {
     }
 
     private func sendHeartbeat() {
-        guard let driver, !isLeaving else { return }
+        guard let admin, !isLeaving else { return }
         guard let coordinator else { return lookUpCoordinator() }
-        driver.call(
-            OutgoingRequest(heartbeat(epoch)), to: .node(coordinator), within: Self.requestTimeout
+        admin.send(
+            heartbeat(epoch), to: .node(coordinator), within: Self.requestTimeout
         ) { [weak self] result in
-            guard let self, self.driver != nil, !isLeaving else { return }
-            let response: StreamsGroupHeartbeatResponse? = SimulatedAdmin.decodedResponse(result)
+            guard let self, self.admin != nil, !isLeaving else { return }
+            let response = result.value?.message
             switch response?.errorCode {
             case ErrorCode.none?: response.map(handleHeartbeatResponse)
             case .unknownMemberId?, .fencedMemberEpoch?:
@@ -156,25 +156,9 @@ final class SimulatedStreamThread: SimulatedGroupMember, @unchecked Sendable {
     }
 
     private func lookUpCoordinator() {
-        driver?.findCoordinator(of: group, within: Self.requestTimeout) { [weak self] found in
-            self?.coordinator = found
+        admin?.findCoordinator(of: group, within: Self.requestTimeout) { [weak self] found in
+            self?.coordinator = found.value?.id
             self?.scheduleHeartbeat(found == nil ? Self.retryBackoff : .zero)
-        }
-    }
-}
-
-extension ClientDriver {
-    /// Sends FindCoordinator for a group. Calls `completion` with the coordinator's id, or with nil on any error.
-    func findCoordinator(
-        of group: Identifier, within timeout: Duration, _ completion: @escaping (BrokerID?) -> Void
-    ) {
-        var request = FindCoordinatorRequest()
-        request.keyType = 0
-        request.coordinatorKeys = [group]
-        call(OutgoingRequest(request, versions: 4...6), to: .any, within: timeout) { result in
-            let response: FindCoordinatorResponse? = SimulatedAdmin.decodedResponse(result)
-            let found = response?.coordinators.first { $0.errorCode == .none }
-            completion(found.map { BrokerID($0.nodeID) })
         }
     }
 }

@@ -28,7 +28,7 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
     /// True if the producer uses the `transaction.version` 2 protocol, which bumps the epoch after every transaction.
     private let usesTransactionV2: Bool
     private var random: PRNG
-    private var driver: ClientDriver?
+    private var client: LoopProducer?
     private var transaction: PlannedTransaction?
     /// The incarnation number, which distinguishes producers that share a transactional id.
     private let incarnation: Int
@@ -61,7 +61,7 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
     public func crash() {
         host.run { [self] in
             hasCrashed = true
-            driver.take()?.close()
+            client.take()?.close()
             abandonTransaction()
         }
     }
@@ -73,15 +73,15 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
 
     private func initialize() {
         guard !hasCrashed else { return }
-        var client = host.configuration
-        client.requestTimeout = Self.requestTimeout
+        var configuration = host.configuration
+        configuration.requestTimeout = Self.requestTimeout
         var settings = ProducerConfiguration()
         settings.transactionalID = id
         settings.transactionTimeout = .seconds(10)
         settings.transactionVersionMax = usesTransactionV2 ? 2 : 1
         settings.blockMax = .seconds(5)
         settings.deliveryTimeout = .seconds(8)
-        driver = ClientDriver(client, producer: settings, runtime: host.runtime)
+        client = LoopProducer(configuration, producer: settings, runtime: host.runtime)
         perform(.initialize) { $0.open() }
     }
 
@@ -96,11 +96,11 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
         transaction = next
         history.began(next.name, next.partitions.map(next.text))
         do {
-            try driver?.beginTransaction()
+            try client?.beginTransaction()
             for partition in next.partitions {
                 let value = SharedBytes(utf8: next.text(partition))
                 let record = ProducerRecord(topic: topic, partition: partition, value: value)
-                _ = try driver?.send(record, token: 0)
+                _ = try client?.tryAppend(record, token: 0)
             }
         } catch {
             preconditionFailure(
@@ -112,8 +112,7 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
             let delay = Duration.milliseconds(Int64.random(in: 0...10, using: &random))
             return schedule(after: delay) { $0.end(next, commit: false) }
         }
-        driver?.onFlushed = { [weak self] in self?.end(next, commit: false) }
-        driver?.flush()
+        client?.flush { [weak self] in self?.end(next, commit: false) }
     }
 
     private func end(_ transaction: PlannedTransaction, commit: Bool) {
@@ -132,8 +131,8 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
     private func perform(
         _ operation: TransactionOperation, then: @escaping (SimulatedTransactionalProducer) -> Void
     ) {
-        driver?.perform(operation) { [weak self] error in
-            guard let self, driver != nil else { return }
+        client?.perform(operation) { [weak self] error in
+            guard let self, client != nil else { return }
             guard let error else { return then(self) }
             timeline.add("\(id)/\(incarnation) fails to \(operation): \(error)")
             switch (error, transaction) {
@@ -141,7 +140,7 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
             case (.transactionAbortable, let transaction?): end(transaction, commit: false)
             case (.transactionFatal, _):
                 abandonTransaction()
-                driver.take()?.close()
+                client.take()?.close()
                 schedule(after: Self.retryBackoff) { $0.initialize() }
             default: preconditionFailure("\(operation) failed with an unexpected error: \(error)")
             }

@@ -11,7 +11,7 @@ internal import WireMessages
 final class TargetNodeProducer: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
     private let host: SimulatedClientHost
-    private var driver: ClientDriver?
+    private var admin: LoopAdmin?
 
     init(on host: SimulatedClientHost) { self.host = host }
 
@@ -24,10 +24,9 @@ final class TargetNodeProducer: @unchecked Sendable {
     ) {
         let acknowledged = Callback(invoke: acknowledged)
         host.run { [self] in
-            if driver == nil { driver = ClientDriver(host.configuration, runtime: host.runtime) }
-            let request = OutgoingRequest(request(text, to: key), versions: 13...13)
-            driver?.call(request, to: .node(node)) { result in
-                let response: ProduceResponse? = SimulatedAdmin.decodedResponse(result)
+            if admin == nil { admin = LoopAdmin(host.configuration, runtime: host.runtime) }
+            admin?.send(request(text, to: key), to: .node(node), versions: 13...13) { result in
+                let response = result.value?.message
                 guard let partition = response?.responses.first?.partitionResponses.first,
                     partition.errorCode == .none
                 else { return }

@@ -44,13 +44,10 @@ public final class SimulatedClientHost: @unchecked Sendable {
 }
 
 extension SimulatedClientHost {
-    /// Creates a consumer that calls `take` when records are available. Must be called on the host's loop.
-    func makeConsumer(
-        _ settings: ConsumerConfiguration, take: @escaping () -> Void
-    ) -> ClientDriver {
-        let driver = ClientDriver(configuration, consumer: settings, runtime: runtime)
-        driver.onRecords = take
-        return driver
+    /// Creates a consumer for the host's loop. The simulation's checkers find lost records and group departures
+    /// independently, so the consumer's notices are ignored.
+    package func makeConsumer(_ settings: ConsumerConfiguration) -> LoopConsumer {
+        LoopConsumer(configuration, consumer: settings, runtime: runtime) { _ in }
     }
 }
 

@@ -61,24 +61,26 @@ final class ChangelogReader {
     /// The maximum bytes that one call of `poll` applies. The limit leaves time for the thread's running tasks.
     private static let bytesPerPoll = 1 << 20
 
-    private let driver: ClientDriver
+    private let consumer: LoopConsumer
     private var cursors: [ChangelogCursor] = []
     private var cursorsByPartition: [TopicPartition: ChangelogCursor] = [:]
 
     init(
-        thread: Int, settings: InstanceSettings, runtime: ClientRuntime, wake: @escaping () -> Void
+        thread: Int, settings: InstanceSettings, runtime: ClientRuntime, log: ThrottledLog,
+        wake: @escaping () -> Void
     ) {
-        driver = ClientDriver(
+        consumer = LoopConsumer(
             settings.client("\(thread)-restore-consumer"), consumer: settings.readerConfiguration,
-            runtime: runtime)
-        driver.onRecords = wake
+            runtime: runtime
+        ) { log.write(.warning, $0.description) }
+        consumer.onRecords = wake
     }
 
     /// Replaces the set of changelog partitions that the consumer reads.
     func assign(_ all: [ChangelogCursor]) {
         let new = all.filter(\.needsFetching)
         guard !new.elementsEqual(cursors, by: ===) else { return }
-        driver.assign(
+        consumer.assign(
             new.map { cursor in
                 if cursorsByPartition[cursor.partition] === cursor {
                     return (cursor.partition, .current)
@@ -97,13 +99,15 @@ final class ChangelogReader {
         guard !cursors.isEmpty else { return [] }
         let chunks: [FetchedChunk]
         do {
-            chunks = try driver.take(atMost: Self.bytesPerPoll)
-        } catch {
-            guard case .offsetOutOfRange(let partition, _) = error else {
-                throw error.threadError(failingTo: "read a changelog")
-            }
+            chunks = try consumer.take(atMost: Self.bytesPerPoll)
+        } catch .offsetOutOfRange(let partition, _) {
             cursorsByPartition[partition]?.isOutOfRange = true
             return []
+        } catch .topicRecreated(let partition) {
+            cursorsByPartition[partition]?.isTopicRecreated = true
+            return []
+        } catch {
+            throw error.threadError(failingTo: "read a changelog")
         }
         var advanced: [ChangelogCursor] = []
         for chunk in chunks {
@@ -113,7 +117,7 @@ final class ChangelogReader {
         }
         for cursor in cursors where cursor.position == nil {
             // Retention may have deleted every record, in which case no chunk ever arrives.
-            guard let start = driver.position(of: cursor.partition) else { continue }
+            guard let start = consumer.position(of: cursor.partition) else { continue }
             try advance(cursor, by: [], to: start.rawValue)
         }
         return advanced
@@ -142,8 +146,8 @@ final class ChangelogReader {
 
     /// Returns the end of the readable records according to the last fetch response.
     func fetchedEndOffset(of cursor: ChangelogCursor) -> Int64? {
-        driver.endOffset(of: cursor.partition)?.rawValue
+        consumer.endOffset(of: cursor.partition)?.rawValue
     }
 
-    func close() { driver.close() }
+    func close() { consumer.close() }
 }

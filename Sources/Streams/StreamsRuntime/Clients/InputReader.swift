@@ -62,7 +62,7 @@ final class InputReader {
     /// The largest buffer of one partition, in bytes.
     private static let partitionBytesMax = 4 << 20
 
-    private let driver: ClientDriver
+    private let consumer: LoopConsumer
     private let log: ThrottledLog
     private let fetchWait: Duration
     private var buffers: [InputBuffer] = []
@@ -75,10 +75,11 @@ final class InputReader {
         thread: Int, settings: InstanceSettings, runtime: ClientRuntime, log: ThrottledLog,
         wake: @escaping () -> Void
     ) {
-        driver = ClientDriver(
+        consumer = LoopConsumer(
             settings.client("\(thread)-consumer"), consumer: settings.readerConfiguration,
-            runtime: runtime)
-        driver.onRecords = wake
+            runtime: runtime
+        ) { log.write(.warning, $0.description) }
+        consumer.onRecords = wake
         fetchWait = settings.consumer.maxWait
         self.log = log
     }
@@ -87,7 +88,7 @@ final class InputReader {
 
     /// Replaces the partitions to read. A new buffer starts at its position, or else according to its reset policy.
     func assign(_ new: [InputBuffer]) {
-        driver.assign(
+        consumer.assign(
             new.map { buffer in
                 if buffersByPartition[buffer.partition] === buffer {
                     return (buffer.partition, .current)
@@ -104,42 +105,51 @@ final class InputReader {
     /// Moves the fetched batches to their buffers.
     func poll() throws {
         do throws(ClientError) {
-            for chunk in try driver.take() {
+            for chunk in try consumer.take() {
                 guard let buffer = buffersByPartition[chunk.partition] else { continue }
                 buffer.position = buffer.position ?? chunk.firstOffset.rawValue
                 buffer.chunks.append(chunk)
                 buffer.byteCount += chunk.size
-                buffer.endOffset = driver.endOffset(of: chunk.partition)?.rawValue
+                buffer.endOffset = consumer.endOffset(of: chunk.partition)?.rawValue
             }
+        } catch .offsetOutOfRange(let partition, let offset) {
+            let missing =
+                offset == .none ? "committed offset." : "offset \(offset.rawValue) any more."
+            try reset(
+                partition,
+                after:
+                    "Topic \(partition.topic), partition \(partition.partition) has no \(missing)")
+        } catch .topicRecreated(let partition) {
+            let problem =
+                "Topic \(partition.topic), partition \(partition.partition) was deleted and created again."
+            try reset(partition, after: problem, to: .earliest)
         } catch {
-            guard case .offsetOutOfRange(let partition, let offset) = error else {
-                throw error.threadError(failingTo: "read the input")
-            }
-            try reset(partition, invalidOffset: offset)
+            throw error.threadError(failingTo: "read the input")
         }
     }
 
-    private func reset(_ partition: TopicPartition, invalidOffset offset: Offset)
+    /// Continues reading at `start`, or else according to the source's reset policy. Throws if that policy is `fail`.
+    private func reset(
+        _ partition: TopicPartition, after problem: String, to start: SourceOffsetReset? = nil
+    )
         throws(ApplicationError)
     {
         guard let buffer = buffersByPartition[partition] else { return }
-        let problem =
-            "Topic \(partition.topic), partition \(partition.partition) has no "
-            + (offset == .none ? "committed offset." : "offset \(offset.rawValue) any more.")
         guard buffer.reset != .fail else {
             throw ApplicationError(
                 .invalidOffset,
                 "\(problem) Reset the application's offsets, or set auto.offset.reset.")
         }
-        log.write(.warning, "\(problem) Reading continues at the \(buffer.reset) offset.")
-        _ = driver.seek(partition, to: .reset(buffer.reset.policy))
+        let start = start ?? buffer.reset
+        log.write(.warning, "\(problem) Reading continues at the \(start) offset.")
+        consumer.seek(partition, to: .reset(start.policy))
     }
 
     /// Updates the positions and end offsets of the partitions whose fetch responses had no records.
     func refreshPositions() {
         for buffer in buffers {
-            buffer.endOffset = driver.endOffset(of: buffer.partition)?.rawValue
-            if buffer.isEmpty, let position = driver.position(of: buffer.partition) {
+            buffer.endOffset = consumer.endOffset(of: buffer.partition)?.rawValue
+            if buffer.isEmpty, let position = consumer.position(of: buffer.partition) {
                 buffer.position = position.rawValue
             }
         }
@@ -148,7 +158,7 @@ final class InputReader {
     /// Pauses and resumes partitions, so that the buffers hold about `budget` bytes.
     func applyBackPressure(budget: Int) {
         let limit = min(max(budget / max(buffers.count, 1), 1), Self.partitionBytesMax)
-        let now = driver.runtime.loop.now
+        let now = consumer.loop.now
         if buffers.contains(where: { $0.byteCount >= limit && !$0.isPaused }) {
             idlePartitionsPausedUntil = now + fetchWait
         }
@@ -157,11 +167,11 @@ final class InputReader {
             let isPaused = buffer.byteCount >= limit || (holds && buffer.lag == 0)
             guard isPaused != buffer.isPaused else { continue }
             buffer.isPaused = isPaused
-            _ = driver.setPaused(buffer.partition, isPaused)
+            consumer.setPaused(buffer.partition, isPaused)
         }
     }
 
-    func close() { driver.close() }
+    func close() { consumer.close() }
 }
 
 extension SourceOffsetReset {

@@ -11,14 +11,14 @@ final class PartitionCountCache {
         var failure: ClientError?
     }
 
-    private let cluster: ClusterClient
+    private let cluster: LoopAdmin
     private let loop: any EventLoop
     private let settings: InstanceSettings
     private let wake: () -> Void
     private var entries: [String: Entry] = [:]
 
     init(
-        cluster: ClusterClient, loop: any EventLoop, settings: InstanceSettings,
+        cluster: LoopAdmin, loop: any EventLoop, settings: InstanceSettings,
         wake: @escaping () -> Void
     ) {
         self.cluster = cluster
@@ -43,21 +43,21 @@ final class PartitionCountCache {
         guard loop.now >= entry.nextRefresh else { return entry.count }
         entry.nextRefresh = .distantFuture
         entries[topic] = entry
-        cluster.fetchLeaders(of: [topic], creatingTopics: true) { [weak self] in
+        cluster.fetchTopics([topic], createsMissingTopics: true) { [weak self] in
             self?.received($0, for: topic)
         }
         return entry.count
     }
 
     private func received(
-        _ result: Result<[String: ClusterClient.Leaders], ClientError>, for topic: String
+        _ result: Result<[String: TopicDescription], ClientError>, for topic: String
     ) {
-        if case .success(let leaders) = result, let count = leaders[topic]?.count {
+        if let count = result.value?[topic]?.partitions.count {
             entries[topic]?.count = count
             entries[topic]?.nextRefresh = loop.now + settings.client.metadataMaxAge
         } else {
             entries[topic]?.nextRefresh = loop.now + settings.client.retryBackoff
-            if let error = result.failure, !error.isTransient { entries[topic]?.failure = error }
+            if let error = result.error, !error.isTransient { entries[topic]?.failure = error }
         }
         wake()
     }

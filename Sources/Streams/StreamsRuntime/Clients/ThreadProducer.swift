@@ -26,7 +26,7 @@ final class ThreadProducer {
     /// The maximum number of unacknowledged records. `buffer.memory` alone would admit millions of small records.
     private static let inFlightMax = 1 << 17
 
-    let driver: ClientDriver
+    let client: LoopProducer
     /// False until InitProducerId has fenced the thread's previous producer and ended its transaction.
     private(set) var isReady: Bool
     private(set) var hasOpenTransaction = false
@@ -57,12 +57,12 @@ final class ThreadProducer {
         self.partitionCounts = partitionCounts
         self.wake = wake
         isReady = !settings.isExactlyOnce
-        driver = ClientDriver(
+        client = LoopProducer(
             settings.client("\(index)-producer"), producer: configuration, runtime: runtime)
-        driver.onDelivery = { [weak self] in self?.delivered($0) }
-        driver.onBufferAvailable = wake
+        client.onDelivery = { [weak self] in self?.delivered($0) }
+        client.onBufferAvailable = wake
         guard !isReady else { return }
-        driver.perform(.initialize) { [weak self] error in
+        client.perform(.initialize) { [weak self] error in
             self?.isReady = error == nil
             self?.failure = error?.threadError(failingTo: "initialize the transactional producer")
             wake()
@@ -139,7 +139,7 @@ final class ThreadProducer {
             (record.key, record.value) = (nil, nil)
         }
         guard record.sizeMax <= configuration.requestBytesMax else {
-            // Reject the record here. The driver would fail the transaction, and the handler could then not skip the
+            // Reject the record here. The client would fail the transaction, and the handler could then not skip the
             // record.
             let error = ClientError.recordTooLarge(
                 size: record.sizeMax, limit: configuration.requestBytesMax)
@@ -149,12 +149,12 @@ final class ThreadProducer {
         }
         let token = freeTokens.last ?? inFlight.count
         guard token < Self.inFlightMax else {
-            driver.flush()
+            client.flush()
             return false
         }
         do {
             try beginTransactionIfNeeded()
-            guard try driver.send(record, token: UInt64(token)) == .appended else { return false }
+            guard try client.tryAppend(record, token: UInt64(token)) else { return false }
         } catch {
             reject(output, because: error)
             return true
@@ -220,29 +220,29 @@ final class ThreadProducer {
 
     func beginTransactionIfNeeded() throws(ClientError) {
         guard configuration.transactionalID != nil, !hasOpenTransaction else { return }
-        try driver.beginTransaction()
+        try client.beginTransaction()
         hasOpenTransaction = true
     }
 
     /// Closes the producer and calls `then`. It first aborts an open transaction or delivers the buffered records, and
     /// waits at most `limit` for that to finish.
     func close(within limit: Duration, then: @escaping () -> Void) {
-        let loop = driver.runtime.loop
+        let loop = client.loop
         var timer: TimerID?
         let finish = { [self] in
             guard let pending = timer.take() else { return }
             loop.cancelTimer(pending)
             loop.atEndOfIteration { [self] in
-                driver.close()
+                client.close()
                 then()
             }
         }
         timer = loop.scheduleTimer(at: loop.now + limit, finish)
         // If the abort fails, the coordinator aborts the transaction after its timeout.
         if hasOpenTransaction {
-            driver.perform(.abort) { _ in finish() }
+            client.perform(.abort) { _ in finish() }
         } else {
-            driver.flush(then: finish)
+            client.flush(then: finish)
         }
     }
 }

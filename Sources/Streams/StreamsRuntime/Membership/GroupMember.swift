@@ -14,12 +14,12 @@ final class GroupMember {
     private var machine: MembershipStateMachine
     private let groupID: Identifier
     private let memberID: Identifier
-    private let cluster: ClusterClient
+    private let cluster: LoopAdmin
     private let loop: any EventLoop
     private var timer: TimerID?
     private var hasStarted = false
 
-    init(thread index: Int, context: InstanceContext, cluster: ClusterClient) throws {
+    init(thread index: Int, context: InstanceContext, cluster: LoopAdmin) throws {
         let join = try StreamsGroupHeartbeatRequest(joining: context, thread: index)
         machine = MembershipStateMachine(
             join: join, options: context.settings.runtime,
@@ -71,13 +71,13 @@ final class GroupMember {
 
     private func heartbeat(_ request: StreamsGroupHeartbeatRequest) {
         let errorCode = { (response: StreamsGroupHeartbeatResponse) in response.errorCode }
-        cluster.callCoordinator(OutgoingRequest(request), errorCode: errorCode) {
+        cluster.sendToCoordinator(of: groupID, request, errorCode: errorCode) {
             [weak self] result in
             self?.handle { machine, now in
                 switch result {
                 case .success(let reply):
                     machine.received(
-                        reply.response, version: reply.version, isRetry: reply.isRetry, now: now)
+                        reply.message, version: reply.version, isRetry: reply.isRetry, now: now)
                 case .failure(let error): machine.failed(error, now: now)
                 }
             }

@@ -69,6 +69,7 @@ extension StreamThread {
         }
     }
 
+    var groupID: Identifier { Identifier(context.settings.applicationID) }
     private var retryBackoff: Duration { context.settings.client.retryBackoff }
 
     private func fetchMetadata() {
@@ -78,7 +79,7 @@ extension StreamThread {
         let topics = Set(context.inputTopics.values.joined()).union(global?.task.topics ?? [])
             .union(context.plan.merged.changelogTopics.map(\.name))
         let done = completion(of: .metadata, action: "fetch topic metadata") {
-            (thread, topics: [String: ClusterClient.Topic]) in
+            (thread, topics: [String: TopicDescription]) in
             thread.apply(topics)
         }
         cluster.fetchTopics(topics.sorted(), then: done)
@@ -88,12 +89,12 @@ extension StreamThread {
     /// recreated. Returns false if a topic is missing.
     @discardableResult
     private func checkTopicIDs(
-        of state: TaskState, cursors: [ChangelogCursor], in topics: [String: ClusterClient.Topic]
+        of state: TaskState, cursors: [ChangelogCursor], in topics: [String: TopicDescription]
     ) -> Bool {
         var isComplete = true
         for store in state.stores {
             guard let topic = store.descriptor.changelogTopic else { continue }
-            guard let id = topics[topic]?.id else {
+            guard let id = topics[topic]?.id.uuid else {
                 isComplete = false
                 continue
             }
@@ -112,8 +113,8 @@ extension StreamThread {
         return isComplete
     }
 
-    private func apply(_ topics: [String: ClusterClient.Topic]) -> Duration {
-        let counts = topics.mapValues(\.leaders.count)
+    private func apply(_ topics: [String: TopicDescription]) -> Duration {
+        let counts = topics.mapValues(\.partitions.count)
         for task in tasks where checkTopicIDs(of: task.state, cursors: task.cursors, in: topics) {
             task.hasCheckedTopicIDs = true
         }
@@ -153,7 +154,8 @@ extension StreamThread {
             thread.assignChangelogs()
             return .zero
         }
-        cluster.fetchCommittedOffsets(of: waiting.flatMap(\.partitions), then: done)
+        cluster.committedOffsets(
+            of: groupID, partitions: waiting.flatMap(\.partitions), requireStable: true, then: done)
     }
 
     /// Fetches the offsets up to which standby tasks may apply source topics.
@@ -167,7 +169,8 @@ extension StreamThread {
             thread.assignChangelogs()
             return .seconds(1)
         }
-        cluster.fetchCommittedOffsets(of: partitions, then: done)
+        cluster.committedOffsets(
+            of: groupID, partitions: partitions, requireStable: true, then: done)
     }
 
     private func fetchEndOffsets() {

@@ -87,7 +87,7 @@ extension StreamThread {
                     key: record.key, value: record.value, timestamp: record.timestamp,
                     headers: record.headers),
                 origin: record.origin)
-            if commit.step == .flush { producer.driver.flush() }
+            if commit.step == .flush { producer.client.flush() }
             wake()
         }
         if let failure = producer.failure { throw failure }
@@ -126,7 +126,7 @@ extension StreamThread {
     /// Applies the result of the current commit step, and starts the next step if it is due.
     func advanceCommit(_ producer: ThreadProducer) throws {
         if let result = commitResult.take() {
-            guard let error = result.failure else {
+            guard let error = result.error else {
                 commit.stepSucceeded(now: now)
                 return try advanceCommit(producer)
             }
@@ -146,30 +146,33 @@ extension StreamThread {
         if commit.step == .flush, producer.isFlushed { commit.stepSucceeded(now: now) }
         switch commit.takeDueStep(now: now) {
         case .flush:
-            producer.driver.flush()
+            producer.client.flush()
             wake()
         case .commitOffsets:
             guard !preparedOffsets.isEmpty else { return commitCompletion(producer)(nil) }
-            cluster.commit(preparedOffsets, as: member, then: commitCompletion(producer))
+            let done = commitCompletion(producer)
+            cluster.commitOffsets(preparedOffsets, as: member) {
+                done($0.error ?? $0.value?.compactMap(\.failure).first)
+            }
         case .addOffsetsToTransaction:
             do {
                 try producer.beginTransactionIfNeeded()
             } catch {
                 throw error.threadError(failingTo: "begin a transaction")
             }
-            producer.driver.perform(
+            producer.client.perform(
                 .sendOffsets(preparedOffsets, member), then: commitCompletion(producer))
-        case .commitTransaction: producer.driver.perform(.commit, then: commitCompletion(producer))
+        case .commitTransaction: producer.client.perform(.commit, then: commitCompletion(producer))
         case .commitStores: try commitStores(producer)
         case nil:
             // Flush again, so that records that have just left the backlog do not wait for `linger.ms`.
-            if commit.step == .flush { producer.driver.flush() }
+            if commit.step == .flush { producer.client.flush() }
         }
     }
 
     private var member: ConsumerGroupMetadata {
         ConsumerGroupMetadata(
-            groupID: Identifier(context.settings.applicationID),
+            groupID: groupID,
             memberID: context.memberID(ofThread: index),
             epoch: membership?.epoch ?? 0)
     }

@@ -37,13 +37,13 @@ final class StreamThread {
     let runtime: ClientRuntime
     let log: ThrottledLog
     let report: (ThreadReport) -> Void
-    let cluster: ClusterClient
+    let cluster: LoopAdmin
     let states: TaskStateTable
     let cacheBudget = CacheBudget(limit: 0)
     private(set) lazy var inputs = InputReader(
         thread: index, settings: context.settings, runtime: runtime, log: log, wake: waker)
     private(set) lazy var changelogs = ChangelogReader(
-        thread: index, settings: context.settings, runtime: runtime, wake: waker)
+        thread: index, settings: context.settings, runtime: runtime, log: log, wake: waker)
     /// The thread's producer. It is nil after a failure, until the thread recovers.
     private(set) var producer: ThreadProducer?
 
@@ -87,8 +87,8 @@ final class StreamThread {
         log = ThrottledLog(
             prefix: "\(settings.applicationID) thread \(index)", output: settings.log,
             loop: runtime.loop)
-        cluster = ClusterClient(
-            settings.client("\(index)-admin"), groupID: settings.applicationID, runtime: runtime)
+        cluster = .forStreams(
+            settings.client("\(index)-admin"), runtime: runtime)
         states = TaskStateTable(thread: index, context: context, log: log)
         commit = CommitStateMachine(options: settings.runtime, now: runtime.loop.now)
         recovery = RecoveryPolicy(timeout: settings.runtime.taskTimeout)
@@ -110,7 +110,7 @@ final class StreamThread {
 
     /// Closes all tasks without a commit, because the member has lost them.
     func membershipLost() {
-        if phase != .stopped { abandonTasks()?.driver.close() }
+        if phase != .stopped { abandonTasks()?.client.close() }
         report(.tasksAbandoned)
         wake()
     }
@@ -213,7 +213,7 @@ final class StreamThread {
         }
         guard let fatal else {
             // The next producer aborts the open transaction when it initializes.
-            if phase == .stopping { self.producer = producer } else { producer?.driver.close() }
+            if phase == .stopping { self.producer = producer } else { producer?.client.close() }
             log.write(
                 .warning, "The thread is restarting its tasks from their last commit. \(error)")
             return report(.needsHeartbeat)

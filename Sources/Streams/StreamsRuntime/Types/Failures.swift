@@ -19,14 +19,6 @@ extension ClientError {
         }
     }
 
-    /// True if the same request can succeed later.
-    var isTransient: Bool {
-        switch self {
-        case .timedOut, .limitExceeded, .rejected(.unknownServerError, _): true
-        default: isRetriable
-        }
-    }
-
     /// True if the thread can recover with a new producer, as it can after a timeout, fencing or an aborted
     /// transaction.
     package var isRecoverable: Bool {

@@ -76,7 +76,7 @@ package enum ConsoleConsumer: Tool {
         }
         await admin.close()
 
-        let consumer = Consumer(client, consumer: settings, runtime: try host.runtime())
+        let consumer = try host.makeConsumer(client, settings)
         InterruptHandler.onSignal { consumer.interrupt() }
         InterruptHandler.whenOutputCloses { consumer.interrupt() }
         if let single {

@@ -60,7 +60,7 @@ package enum ConsumerPerfTest: Tool {
         settings.offsetReset = arguments.has("from-latest") ? .latest : .earliest
         try settings.apply(
             group: try host.clientProperties(arguments), named: arguments.identifier("group"))
-        let consumer = Consumer(client, consumer: settings, runtime: try host.runtime())
+        let consumer = try host.makeConsumer(client, settings)
         let isMember = settings.group != nil
         let start = StartPosition.reset(settings.offsetReset)
         let count = try await mapClientError { () async throws(ClientError) in

@@ -51,7 +51,7 @@ package enum EndToEndLatency: Tool {
         let starts = try await endOffsets(of: load.topic, admin, host.output)
         await admin.close()
         client.clientID = "\(client.clientID)-e2e"
-        let consumer = Consumer(client, consumer: reading, runtime: try host.runtime())
+        let consumer = try host.makeConsumer(client, reading)
         let producer = Producer(client, producer: writing, runtime: try host.runtime())
         await consumer.assign(starts)
         try await load.run(producer, consumer, host.output)

@@ -6,10 +6,10 @@ internal import Ports
 internal import ToolKit
 
 /// One run of the producer performance test. It runs on the client's event loop and passes records directly to the
-/// `ClientDriver`, so that the measurement excludes the handoff to that loop.
+/// `LoopProducer`, so that the measurement excludes the handoff to that loop.
 final class ProducerPerfRun {
     private let load: ProducerPerfWorkload
-    private let driver: ClientDriver
+    private let producer: LoopProducer
     private let loop: any EventLoop
     private let output: ToolOutput
     private var keys: PerfKeyGenerator
@@ -53,7 +53,7 @@ final class ProducerPerfRun {
         keys = load.keys
         self.output = output
         loop = runtime.loop
-        driver = ClientDriver(client, producer: settings, runtime: runtime)
+        producer = LoopProducer(client, producer: settings, runtime: runtime)
     }
 
     /// Starts sending all records. `completion` receives the number of failed records. This object keeps itself alive
@@ -62,11 +62,11 @@ final class ProducerPerfRun {
         self.completion = completion
         start = SystemClock.monotonic()
         window.start = start
-        driver.onDelivery = { [self] in delivered($0) }
-        driver.onBufferAvailable = { [self] in scheduleSend() }
+        producer.onDelivery = { [self] in delivered($0) }
+        producer.onBufferAvailable = { [self] in scheduleSend() }
         if transactionDuration != nil {
             isEnding = true
-            driver.perform(.initialize) { [self] in continueAfterTransactionOperation($0) }
+            producer.perform(.initialize) { [self] in continueAfterTransactionOperation($0) }
         }
         scheduleSend()
         report()
@@ -94,8 +94,7 @@ final class ProducerPerfRun {
             guard sentCount < allowedRecordCount(at: now) else { return waitForRate(now) }
             if transactionBegan == nil { transactionBegan = now }
             do {
-                let outcome = try driver.send(record(), token: token)
-                guard outcome == .appended else { return }
+                guard try producer.tryAppend(record(), token: token) else { return }
             } catch {
                 recordFailure(1, error.description, error)
             }
@@ -110,7 +109,7 @@ final class ProducerPerfRun {
     /// immediately, because no further delivery callback will run.
     private func flushAfterLastRecord(_ now: Instant) {
         guard completedCount < load.total else { return commit(now) }
-        driver.flush()
+        producer.flush()
     }
 
     // MARK: Transactions
@@ -120,7 +119,7 @@ final class ProducerPerfRun {
         do throws(ClientError) {
             if let error { throw error }
             guard completedCount < load.total else { return finish(SystemClock.monotonic()) }
-            try driver.beginTransaction()
+            try producer.beginTransaction()
         } catch {
             output.error("The transaction was not committed: \(error.description)")
             failed = max(failed, 1)
@@ -136,7 +135,7 @@ final class ProducerPerfRun {
         guard !isEnding else { return }
         transactionBegan = nil
         isEnding = true
-        driver.perform(.commit) { [self] in continueAfterTransactionOperation($0) }
+        producer.perform(.commit) { [self] in continueAfterTransactionOperation($0) }
     }
 
     private func record() -> ProducerRecord {
@@ -235,9 +234,9 @@ final class ProducerPerfRun {
                 Self.summaryLine(
                     steady, steadyBytes, now - steadyStart, "steady state records sent"))
         }
-        driver.onDelivery = { _ in }
-        driver.onBufferAvailable = {}
-        driver.close()
+        producer.onDelivery = { _ in }
+        producer.onBufferAvailable = {}
+        producer.close()
         completion(failed)
     }
 

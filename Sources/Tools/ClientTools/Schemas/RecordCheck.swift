@@ -119,7 +119,7 @@ extension SchemasCommand {
         let ranges = try await BoundedReader.offsetRanges(of: topic, client, on: host).mapValues {
             $0.suffix(limit)
         }
-        let reader = await BoundedReader(ranges, client, runtime: try host.runtime())
+        let reader = try await BoundedReader(ranges, client, on: host)
         var check = RecordCheck(topic: topic)
         var unknown: [SchemaIdentifier: RegistryClientError] = [:]
         func writerSchema(_ identifier: SchemaIdentifier) throws(RegistryClientError) -> AnySchema {

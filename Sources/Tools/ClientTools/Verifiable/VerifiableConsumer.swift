@@ -41,7 +41,7 @@ package enum VerifiableConsumer: Tool {
         let admin = try await host.admin(arguments)
         try await admin.requireTopic(topic)
         await admin.close()
-        let consumer = Consumer(client, consumer: settings, runtime: try host.runtime())
+        let consumer = try host.makeConsumer(client, settings)
         let run = VerifiableConsumerRun(
             limit: limit < 0 ? .max : limit, isVerbose: arguments.has("verbose"),
             commits: settings.group?.commitsAutomatically == false, output: host.output)

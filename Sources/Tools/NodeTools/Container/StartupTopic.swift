@@ -6,8 +6,6 @@ internal import Platform
 internal import Ports
 internal import TextFormats
 internal import ToolKit
-internal import Wire
-internal import WireMessages
 
 /// A topic of `KAFKA_CREATE_TOPICS`, in the format of wurstmeister's image:
 /// `name:partitions:replicas[:cleanup.policy]`.
@@ -104,35 +102,24 @@ struct StartupTopicCreator {
     private func attempt(
         _ topic: StartupTopic, with admin: Admin
     ) async throws(ToolFailure) -> String? {
-        var entry = CreateTopicsRequest.CreatableTopic()
-        entry.name = Identifier(topic.name)
-        entry.numPartitions = topic.partitionCount
-        entry.replicationFactor = topic.replicationFactor
-        if let policy = topic.cleanupPolicy {
-            var config = CreateTopicsRequest.CreatableTopicConfig()
-            config.name = "cleanup.policy"
-            config.value = policy
-            entry.configs = [config]
-        }
-        var request = CreateTopicsRequest()
-        request.topics = [entry]
-        request.timeoutMs = Int32(Self.requestTimeout.inMilliseconds)
-        let error: ClientError
-        do throws(ClientError) {
-            let result = try await admin.send(request, within: Self.requestTimeout).message.topics
-            error = .rejected(
-                result.first?.errorCode ?? .unknownServerError, message: result.first?.errorMessage)
-        } catch let failure {
-            error = failure
+        let newTopic = NewTopic(
+            name: Identifier(topic.name), partitionCount: topic.partitionCount,
+            replicationFactor: topic.replicationFactor,
+            configs: topic.cleanupPolicy.map { [ConfigSetting("cleanup.policy", $0)] } ?? [])
+        let result = await Result { () async throws(ClientError) in
+            try await admin.attempt {
+                $0.createTopic(newTopic, within: Self.requestTimeout, then: $1)
+            }
         }
         await admin.close()
+        guard let error = result.error else {
+            host.output.error(
+                result.value == true
+                    ? "Created the topic \(topic.name)."
+                    : "The topic \(topic.name) already exists and is left unchanged.")
+            return nil
+        }
         switch error {
-        case .rejected(.none, _):
-            host.output.error("Created the topic \(topic.name).")
-            return nil
-        case .rejected(.topicAlreadyExists, _):
-            host.output.error("The topic \(topic.name) already exists and is left unchanged.")
-            return nil
         case .rejected(let code, _) where !error.isRetriable && code != .invalidReplicationFactor:
             throw failure(topic, error.description)
         default:

@@ -47,13 +47,13 @@ package final class BoundedReader {
 
     package init(
         _ ranges: [TopicPartition: Range<Int64>], _ client: ClientConfiguration,
-        runtime: ClientRuntime
-    ) async {
+        on host: ToolContext
+    ) async throws(ToolFailure) {
         var settings = ConsumerConfiguration()
         (settings.isolationLevel, settings.offsetReset) = (.readCommitted, .earliest)
         settings.allowsAutoTopicCreation = false
         (unread, timeout) = (ranges.filter { !$0.value.isEmpty }, client.operationTimeout)
-        consumer = Consumer(client, consumer: settings, runtime: runtime)
+        consumer = try host.makeConsumer(client, settings)
         await consumer.assign(unread.map { ($0.key, .offset(Offset($0.value.lowerBound))) })
     }
 

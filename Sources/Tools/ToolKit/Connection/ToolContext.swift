@@ -178,3 +178,14 @@ extension Admin {
         }
     }
 }
+
+extension ToolContext {
+    /// Creates a consumer that prints its notices, such as skipped records, to standard error.
+    package func makeConsumer(_ client: ClientConfiguration, _ settings: ConsumerConfiguration)
+        throws(ToolFailure) -> Consumer
+    {
+        Consumer(client, consumer: settings, runtime: try runtime()) { [output] in
+            output.error("Warning: \($0)")
+        }
+    }
+}

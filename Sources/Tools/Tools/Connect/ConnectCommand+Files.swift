@@ -121,7 +121,7 @@ extension ConnectCommand {
         for (partition, range) in ranges {
             ranges[partition] = range.suffix(Int(Self.sampleOffsets))
         }
-        let reader = await BoundedReader(ranges, client, runtime: try host.runtime())
+        let reader = try await BoundedReader(ranges, client, on: host)
         var newest: ConsumerRecord?
         while let batch = try await reader.next() {
             for record in batch.records

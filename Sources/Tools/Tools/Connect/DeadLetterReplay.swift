@@ -50,12 +50,12 @@ struct DeadLetterReplay {
     func run() async throws(ToolFailure) -> Totals {
         var ranges = try await BoundedReader.offsetRanges(of: topic, client, on: host)
         let runtime = try host.runtime()
-        let writer = TransactionalWriter(client, producer, runtime: runtime)
+        let writer = Producer(client, producer: producer, runtime: runtime)
         let admin = Admin(client, runtime: runtime)
         let committed = try await mapClientError("The replay cannot start: ") {
             () async throws(ClientError) in
             // Initialization ends the transaction of an earlier replay, so the offsets that are read next are final.
-            try await writer.initialize()
+            try await writer.perform(.initialize)
             return try await admin.listGroupOffsets(
                 group, of: ranges.keys.sorted(), requireStable: true)
         }
@@ -67,7 +67,7 @@ struct DeadLetterReplay {
                     max(position.offset.rawValue, range.lowerBound), range.upperBound)..<range
                 .upperBound
         }
-        let reader = await BoundedReader(ranges, client, runtime: runtime)
+        let reader = try await BoundedReader(ranges, client, on: host)
         var totals = Totals()
         while !InterruptHandler.isInterrupted {
             guard let batch = try await reader.next() else {
@@ -82,7 +82,9 @@ struct DeadLetterReplay {
             let prefix =
                 "The replay stopped after \(totals.replayed) records, and continues there if it is repeated: "
             try await mapClientError(prefix) { () async throws(ClientError) in
-                try await writer.commit(records, positions: batch.positions, of: group)
+                let offsets = batch.positions.mapValues { CommittedOffset($0) }
+                try await writer.sendInTransaction(
+                    records, offsets: .sendOffsets(offsets, ConsumerGroupMetadata(groupID: group)))
             }
             totals.replayed += own.count
             totals.skipped += batch.records.count - own.count

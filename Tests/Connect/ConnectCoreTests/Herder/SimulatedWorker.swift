@@ -83,7 +83,7 @@ final class SimulatedWorker: ConnectorAndTaskRunner, HTTPTransport, @unchecked S
     // SAFETY: The whole simulation runs on a single thread.
     struct Run {
         let spec: ConnectorOrTaskSpec
-        var producer: ClientDriver?
+        var producer: LoopProducer?
         var isWorking = false
     }
 
@@ -139,7 +139,7 @@ final class SimulatedWorker: ConnectorAndTaskRunner, HTTPTransport, @unchecked S
             guard proceeds(run, after: error) else { return }
             var configuration = ProducerConfiguration()
             configuration.transactionalID = settings.transactionalID(of: spec.job)
-            let producer = ClientDriver(
+            let producer = LoopProducer(
                 host.configuration, producer: configuration, runtime: host.runtime)
             runs[run]?.producer = producer
             producer.perform(.initialize) { [self] error in
@@ -160,7 +160,7 @@ final class SimulatedWorker: ConnectorAndTaskRunner, HTTPTransport, @unchecked S
         let isSuperseded = cluster.writingGenerations[spec.job.connector, default: 0] > spec.version
         do {
             try producer.beginTransaction()
-            _ = try producer.send(ProducerRecord(topic: "data", value: .empty), token: 0)
+            _ = try producer.tryAppend(ProducerRecord(topic: "data", value: .empty), token: 0)
         } catch {
             _ = proceeds(run, after: error)
             return
@@ -195,7 +195,8 @@ final class SimulatedWorker: ConnectorAndTaskRunner, HTTPTransport, @unchecked S
             let isSuperseded =
                 cluster.writingGenerations[run.job.connector, default: 0] > ended.spec.version
             guard isSuperseded, (try? producer.beginTransaction()) != nil,
-                (try? producer.send(ProducerRecord(topic: "data", value: .empty), token: 0)) != nil
+                (try? producer.tryAppend(ProducerRecord(topic: "data", value: .empty), token: 0))
+                    != nil
             else { return producer.close() }
             producer.perform(.commit) { [self] error in
                 if error == nil { cluster.violations.append("a zombie of \(run.job) committed") }

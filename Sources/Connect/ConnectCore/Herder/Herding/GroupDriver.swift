@@ -1,8 +1,8 @@
 internal import Bytes
-internal import ClientRuntime
+public import ClientRuntime
 public import Model
+internal import Ports
 internal import Telemetry
-internal import Wire
 internal import WireMessages
 
 /// The end of a worker's last rebalance, and the durations of its recent ones.
@@ -14,7 +14,6 @@ public struct RebalanceTimes: Sendable {
 
 /// The driver of a `WorkerMembership`. It turns the effects into requests of the classic group protocol.
 final class GroupDriver {
-    private static let protocolType: Identifier = "connect"
 
     private(set) var membership: WorkerMembership
     private(set) var rebalanceTimes: RebalanceTimes?
@@ -24,7 +23,8 @@ final class GroupDriver {
     private let cluster: HerderConfiguration.Cluster
     private let configLog: any RecordLog
     private let log: Log
-    private let connection: GroupConnection
+    private let loop: any EventLoop
+    private let groupMember: ClassicGroupMember
 
     init(
         _ cluster: HerderConfiguration.Cluster, configLog: any RecordLog, runtime: ClientRuntime,
@@ -32,22 +32,24 @@ final class GroupDriver {
     ) {
         (self.cluster, self.configLog, self.log) = (cluster, configLog, log)
         membership = WorkerMembership(cluster.membership)
-        connection = GroupConnection(
-            groupID: cluster.groupID, client: cluster.client, runtime: runtime, log: log)
+        loop = runtime.loop
+        groupMember = ClassicGroupMember(
+            groupID: cluster.groupID, protocolType: "connect",
+            sessionTimeout: cluster.membership.sessionTimeout,
+            rebalanceTimeout: cluster.membership.rebalanceTimeout, client: cluster.client,
+            runtime: runtime, log: log)
+        groupMember.remedies[.inconsistentGroupProtocol] =
+            "The group has members that are not Connect workers. Use another group.id."
     }
 
-    private var now: Instant { connection.now }
-
-    /// The timeout of requests to which the coordinator responds at once. Two of them fit into a session.
-    private var shortTimeout: Duration { cluster.membership.sessionTimeout / 4 }
-    private var rebalanceTimeout: Duration { cluster.membership.rebalanceTimeout + .seconds(5) }
+    private var now: Instant { loop.now }
 
     func advance(_ config: ClusterConfigState, hasReleasedJobs: Bool) {
         let (hadAssignment, hadJobs) = (membership.assignment != nil, !membership.jobs.isEmpty)
         for effect in membership.advance(config, hasReleasedJobs: hasReleasedJobs, now: now) {
             switch effect {
             case .findCoordinator: findCoordinator()
-            case .disconnect: connection.disconnect()
+            case .disconnect: groupMember.disconnect()
             case .join(let metadata): join(metadata)
             case .sync(let assignments): sync(assignments)
             case .heartbeat: heartbeat()
@@ -64,8 +66,8 @@ final class GroupDriver {
 
     /// Leaves the group, so that the other workers take this worker's jobs over at once.
     func leave(then: @escaping () -> Void) {
-        connection.leave(
-            as: membership.memberID, coordinator: membership.coordinator, within: shortTimeout,
+        groupMember.leave(
+            membership,
             then: then)
     }
 
@@ -79,7 +81,7 @@ final class GroupDriver {
     }
 
     private func findCoordinator() {
-        connection.findCoordinator(within: shortTimeout) { [self] endpoint in
+        groupMember.findCoordinator { [self] endpoint in
             membership.coordinatorFound(endpoint, now: now)
             onEvent()
         }
@@ -88,90 +90,70 @@ final class GroupDriver {
     private func join(_ metadata: WorkerMetadata) {
         rebalanceStart = rebalanceStart ?? now
         let offered = cluster.membership.groupProtocol.withFallbacks
-        var request = JoinGroupRequest()
-        (request.groupID, request.memberID) = (cluster.groupID, membership.memberID)
-        request.protocolType = Self.protocolType
-        request.protocols = offered.map {
-            var entry = JoinGroupRequest.JoinGroupRequestProtocol()
-            (entry.name, entry.metadata) = (Identifier($0.wireName), metadata.bytes(for: $0))
-            return entry
-        }
-        request.sessionTimeoutMs = Int32(clamping: cluster.membership.sessionTimeout.inMilliseconds)
-        request.rebalanceTimeoutMs = Int32(
-            clamping: cluster.membership.rebalanceTimeout.inMilliseconds)
-        send(request, within: rebalanceTimeout) { [self] response throws(DecodeError) in
-            guard response.errorCode == .none else {
-                return fail("JoinGroup", response.errorCode, assignedID: response.memberID)
-            }
-            guard
-                let selected = offered.first(where: { $0.wireName == response.protocolName?.text })
-            else { return fail("JoinGroup", .inconsistentGroupProtocol) }
-            let members = try response.members.map { member throws(DecodeError) in
-                (id: member.memberID, metadata: try WorkerMetadata(member.metadata))
-            }
-            membership.joined(
-                as: response.memberID, generation: response.generationID, using: selected,
-                members: members, now: now
-            )
-        }
+        let protocols = offered.map { (Identifier($0.wireName), metadata.bytes(for: $0)) }
+        groupMember.join(
+            membership, protocols: protocols,
+            then: completion(of: "JoinGroup") { [self] response throws(DecodeError) in
+                guard
+                    let selected = offered.first(where: {
+                        $0.wireName == response.protocolName?.text
+                    })
+                else { return membership.requestFailed(.inconsistentGroupProtocol, now: now) }
+                let members = try response.members.map { member throws(DecodeError) in
+                    (id: member.memberID, metadata: try WorkerMetadata(member.metadata))
+                }
+                membership.joined(
+                    as: response.memberID, generation: response.generationID, using: selected,
+                    members: members, now: now)
+            })
     }
 
     private func sync(_ assignments: [WorkerMembership.MemberAssignment]) {
-        var request = SyncGroupRequest()
-        (request.groupID, request.memberID) = (cluster.groupID, membership.memberID)
-        request.generationID = membership.generation
-        (request.protocolType, request.protocolName) = (
-            Self.protocolType, Identifier(membership.groupProtocol.wireName)
-        )
-        request.assignments = assignments.map {
-            var entry = SyncGroupRequest.SyncGroupRequestAssignment()
-            entry.memberID = $0.memberID
-            entry.assignment = $0.assignment.bytes(for: membership.groupProtocol)
-            return entry
-        }
-        send(request, within: rebalanceTimeout) { [self] response throws(DecodeError) in
-            guard response.errorCode == .none else { return fail("SyncGroup", response.errorCode) }
-            let assignment = try WorkerAssignment(response.assignment)
-            membership.synced(assignment, now: now)
-            var durations = rebalanceTimes?.milliseconds ?? SampleWindow()
-            durations.record((now - (rebalanceStart.take() ?? now)) / .milliseconds(1), now: now)
-            rebalanceTimes = RebalanceTimes(lastEnd: now, milliseconds: durations)
-            log.info(
-                "groupJoined",
-                [
-                    "generation": membership.generation, "leader": assignment.leaderURL,
-                    "protocol": membership.groupProtocol.rawValue,
-                    "added": assignment.added, "revoked": assignment.revoked,
-                ])
-        }
+        let selected = membership.groupProtocol
+        let encoded = assignments.map { ($0.memberID, $0.assignment.bytes(for: selected)) }
+        groupMember.sync(
+            membership, protocolName: Identifier(selected.wireName), assignments: encoded,
+            then: completion(of: "SyncGroup") { [self] response throws(DecodeError) in
+                let assignment = try WorkerAssignment(response.assignment)
+                membership.synced(assignment, now: now)
+                var durations = rebalanceTimes?.milliseconds ?? SampleWindow()
+                durations.record(
+                    (now - (rebalanceStart.take() ?? now)) / .milliseconds(1), now: now)
+                rebalanceTimes = RebalanceTimes(lastEnd: now, milliseconds: durations)
+                log.info(
+                    "groupJoined",
+                    [
+                        "generation": membership.generation, "leader": assignment.leaderURL,
+                        "protocol": membership.groupProtocol.rawValue,
+                        "added": assignment.added, "revoked": assignment.revoked,
+                    ])
+            })
     }
 
     private func heartbeat() {
-        var request = HeartbeatRequest()
-        (request.groupID, request.memberID) = (cluster.groupID, membership.memberID)
-        request.generationID = membership.generation
-        send(request, within: shortTimeout) { [self] response in
-            guard response.errorCode == .none else { return fail("Heartbeat", response.errorCode) }
-            membership.heartbeatSucceeded(now: now)
-        }
+        groupMember.heartbeat(
+            membership,
+            then: completion(of: "Heartbeat") { [self] _ in membership.heartbeatSucceeded(now: now)
+            })
     }
 
-    private func send<Request: RequestMessage>(
-        _ request: Request, within limit: Duration,
-        handle: @escaping (Request.Response) throws(DecodeError) -> Void
-    ) {
-        connection.send(request, to: membership.coordinator, within: limit, handle: handle) {
-            [self] isHandled in
-            if !isHandled { membership.requestFailed(nil, now: now) }
+    /// Returns a request's completion handler, which passes a successful response to `handle`.
+    private func completion<Response>(
+        of api: String, handle: @escaping (Response) throws(DecodeError) -> Void
+    ) -> ClassicGroupMember.Completion<Response> {
+        { [self] result in
+            switch result {
+            case .failure(let failure):
+                membership.requestFailed(failure.code, assignedID: failure.assignedID, now: now)
+            case .success(let response):
+                do throws(DecodeError) { try handle(response) } catch {
+                    groupMember.report(api, error)
+                    membership.requestFailed(nil, now: now)
+                }
+            }
             onEvent()
         }
     }
-
-    private func fail(_ api: String, _ code: ErrorCode, assignedID: Identifier = "") {
-        let remedy =
-            "The group has members that are not Connect workers. Use another group.id."
-        connection.report(
-            api, code: code, remedy: code == .inconsistentGroupProtocol ? remedy : nil)
-        membership.requestFailed(code, assignedID: assignedID, now: now)
-    }
 }
+
+extension WorkerMembership: ClassicGroupSession {}

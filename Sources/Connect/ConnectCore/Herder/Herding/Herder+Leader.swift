@@ -155,7 +155,7 @@ extension Herder {
         guard let task = tasks.first, let cluster = configuration.cluster else { return then(nil) }
         var settings = ProducerConfiguration()
         settings.transactionalID = cluster.transactionalID(of: task)
-        let producer = ClientDriver(cluster.client, producer: settings, runtime: runtime)
+        let producer = LoopProducer(cluster.client, producer: settings, runtime: runtime)
         producer.perform(.initialize) { [self] error in
             producer.close()
             if let error { return then(.failed("fence task \(task)", error)) }

@@ -66,10 +66,10 @@ public final class Herder {
         configTopic.needsTotalOrder = true
         let leaderID =
             cluster.hasTransactionalLeader ? Identifier("connect-cluster-\(cluster.groupID)") : nil
-        configLog = TopicLog(
+        configLog = CompactedTopic(
             configTopic, client: cluster.client, runtime: runtime, log: log,
             transactionalID: leaderID)
-        statusLog = TopicLog(
+        statusLog = CompactedTopic(
             cluster.statusTopic, client: cluster.client, runtime: runtime, log: log)
         group = GroupDriver(cluster, configLog: configLog, runtime: runtime, log: log)
         group?.onEvent = { [weak self] in self?.scheduleAdvance() }

@@ -1,4 +1,5 @@
 public import ClientRuntime
+internal import Model
 
 /// An ordered log of keyed records, which a worker replays into its state. It is confined to one event loop.
 public protocol RecordLog: AnyObject {
@@ -45,4 +46,14 @@ public final class MemoryLog: RecordLog {
     }
 
     public func close() {}
+}
+
+extension CompactedTopic: RecordLog {
+    public func start(receive: @escaping (LogEntry, Int64) -> Void, then: @escaping Completion) {
+        start(receive: { receive(LogEntry(key: $0, value: $1), $2.rawValue) }, then: then)
+    }
+
+    public func write(_ entries: [LogEntry], then: @escaping Completion) {
+        write(entries.map { ($0.key, $0.value) }, then: then)
+    }
 }

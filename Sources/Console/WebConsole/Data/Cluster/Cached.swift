@@ -80,10 +80,3 @@ extension Result where Success: Sendable, Failure == ClientError {
         return value
     }
 }
-
-extension ErrorCode {
-    /// Throws `rejected` unless the code is `none`.
-    package func throwIfFailure(_ message: String? = nil) throws(ClientError) {
-        guard self == .none else { throw .rejected(self, message: message) }
-    }
-}

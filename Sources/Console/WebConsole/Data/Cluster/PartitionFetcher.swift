@@ -44,7 +44,7 @@ struct PartitionFetcher: Sendable {
             let response = try await admin.send(
                 request, to: .node(BrokerID(pair.key)), versions: 4...12, within: brokerTimeout
             ).message
-            try response.errorCode.throwIfFailure()
+            try response.errorCode.check()
             return response.responses.flatMap(\.partitions)
         }
         var results: [Int32: Result<FetchResponse.PartitionData, ClientError>] = [:]

@@ -73,12 +73,12 @@ extension Topology {
     /// Loads the topology with one DescribeCluster and one Metadata request.
     static func load(_ admin: Admin) async throws(ClientError) -> Topology {
         let cluster = try await describeCluster(admin)
-        try cluster.errorCode.throwIfFailure(cluster.errorMessage)
+        try cluster.errorCode.check(cluster.errorMessage)
         var request = MetadataRequest()
         request.topics = nil
         request.allowAutoTopicCreation = false
         let metadata = try await admin.send(request).message
-        try metadata.errorCode.throwIfFailure()
+        try metadata.errorCode.check()
         let topics = metadata.topics.compactMap(Topic.init).sorted { $0.name < $1.name }
         var indexes = [Identifier: Int](minimumCapacity: topics.count)
         for (index, topic) in topics.enumerated() { indexes[topic.name] = index }

@@ -28,15 +28,9 @@ package actor DeletedTopics {
         let names = Set(log.changes.flatMap(\.deletedTopics).suffix(Self.namesMax))
         let unknown = names.filter { isDescribable[$0] == nil }
         if !unknown.isEmpty {
-            var request = MetadataRequest()
-            request.allowAutoTopicCreation = false
-            request.topics = unknown.map { name in
-                var topic = MetadataRequest.MetadataRequestTopic()
-                topic.name = name
-                return topic
-            }
-            // Earlier versions would create the topics.
-            let versions = 4...MetadataRequest.validVersions.upperBound
+            let (request, versions) = (
+                MetadataRequest(names: Array(unknown)), MetadataRequest.clientVersions
+            )
             for topic in try await admin.send(request, versions: versions).message.topics {
                 isDescribable[topic.name ?? ""] = [.none, .unknownTopicOrPartition].contains(
                     topic.errorCode)

@@ -1,0 +1,74 @@
+internal import Model
+
+// The detection of deleted and recreated topics, and the queue of notices (decision 0170).
+
+extension ConsumerStateMachine {
+    /// How long a broker may lag behind the others before its metadata counts as current.
+    private static let staleMetadataTime = Duration.seconds(5)
+    /// The number of queued notices at which further notices of lost records or of departures are dropped.
+    private static let noticesMax = 1_000
+
+    mutating func report(_ notice: ConsumerNotice) {
+        if notices.count < Self.noticesMax { notices.append(notice) }
+    }
+
+    /// Removes and returns the notices, and starts to read the recreated topics that they announce.
+    mutating func takeNotices() -> [ConsumerNotice] {
+        guard !notices.isEmpty else { return [] }
+        for index in cursors.indices where cursors[index].state == .topicRecreated {
+            cursors[index].reset(to: .earliest)
+        }
+        return exchange(&notices, with: [])
+    }
+
+    /// Compares the topic of each partition with a new Metadata response.
+    mutating func checkTopics(_ metadata: MetadataCache, now: Instant) {
+        var hasRecreatedTopic = false
+        for index in cursors.indices {
+            guard let id = metadata.topics[cursors[index].partition.topic]?.id else {
+                handleMissingTopic(index, now: now)
+                continue
+            }
+            if let former = cursors[index].formerTopic, former.id == id, now < former.until {
+                continue
+            }
+            (cursors[index].missingSince, cursors[index].isTopicDeleted) = (nil, false)
+            guard id != .zero, id != cursors[index].topicID else { continue }
+            let formerID = exchange(&cursors[index].topicID, with: id)
+            let hasPosition = cursors[index].position != .none || cursors[index].lostOffset != nil
+            guard formerID != .zero, hasPosition else { continue }
+            handleRecreatedTopic(index, formerID: formerID, now: now)
+            hasRecreatedTopic = true
+        }
+        if hasRecreatedTopic { recomputeBufferedBytes() }
+    }
+
+    private mutating func handleMissingTopic(_ index: Int, now: Instant) {
+        let cursor = cursors[index]
+        guard cursor.topicID != .zero, !cursor.isTopicDeleted else { return }
+        cursors[index].missingSince = cursor.missingSince ?? now
+        guard now >= (cursor.missingSince ?? now) + Self.staleMetadataTime else { return }
+        cursors[index].isTopicDeleted = true
+        report(.topicDeleted(cursor.partition))
+    }
+
+    /// Discards the position and the fetched records, which belong to the deleted topic.
+    private mutating func handleRecreatedTopic(_ index: Int, formerID: TopicID, now: Instant) {
+        let partition = cursors[index].partition
+        chunks.removeAll { $0.chunk.partition == partition }
+        failures.removeAll { $0.partition == partition }
+        cursors[index].reset(to: .none)
+        cursors[index].formerTopic = (formerID, now + Self.staleMetadataTime)
+        (cursors[index].consumed, cursors[index].notBefore) = (.none, .zero)
+        (cursors[index].highWatermark, cursors[index].lastStableOffset) = (.none, .none)
+        cursors[index].preferredReplica = nil
+        guard configuration.offsetReset != .none else {
+            cursors[index].missingPositionError = .topicRecreated(partition)
+            return
+        }
+        cursors[index].state = .topicRecreated
+        // This notice is never dropped. The partition gets no further notice until the application has received it.
+        notices.append(
+            .topicRecreated(partition, formerID: formerID, newID: cursors[index].topicID))
+    }
+}

@@ -1,0 +1,2 @@
+// `import ClientCore` also provides the configurations, records and errors that `ClientModel` declares.
+@_exported public import ClientModel
