@@ -96,7 +96,7 @@ enum ModuleLayers {
             ]),
         "simulate": ModuleSet(
             layers: [.formats, .simulation],
-            modules: ["HTTP", "ClientCore", "ClientRuntime", "RegistryCore"]),
+            modules: ["HTTP", "ClientModel", "ClientCore", "ClientRuntime", "RegistryCore"]),
         "MartletStreamsSimulation": ModuleSet(layers: [.simulation]),
     ]
 
@@ -111,7 +111,7 @@ enum ModuleLayers {
                 "ConnectWorker", "MartletConnect", "ConnectorKit", "ConnectFiles",
                 "ObjectStore", "TimeFormats",
                 "SQLClient", "Networking", "HTTPClient", "HTTPServer", "IdentityProviders",
-                "ClientSetup", "MartletStreams", "ChildSupervision",
+                "ClientSetup", "MartletClient", "MartletStreams", "ChildSupervision",
             ]),
         "Networking": ModuleSet(
             layers: [.tools],
@@ -184,7 +184,7 @@ enum ModuleLayers {
     static let synchronousModules = ModuleSet(
         layers: [.core, .formats, .stateMachines, .io, .server],
         modules: [
-            "ClientCore", "StreamsCore", "StreamsRuntime", "StreamsDSL",
+            "ClientModel", "ClientCore", "StreamsCore", "StreamsRuntime", "StreamsDSL",
             "ConnectCore", "RegistryCore",
         ])
 

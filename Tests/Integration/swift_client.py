@@ -63,6 +63,14 @@ class Scenarios:
     def test_a_slow_consumer_commits_within_one_fetch(self):
         run_scenario("slowConsumer", self.cluster)
 
+    def test_a_consumer_reads_a_recreated_topic_from_its_start_and_warns(self):
+        for protocol in "classic", "consumer":
+            run_scenario("recreatedTopic", self.cluster, group_protocol=protocol)
+
+    def test_a_consumer_that_exceeds_the_poll_interval_receives_a_warning(self):
+        for protocol in "classic", "consumer":
+            run_scenario("pollIntervalExceeded", self.cluster, group_protocol=protocol)
+
     def test_a_rebalance_listener_receives_the_assignment(self):
         run_scenario("rebalances", self.cluster)
 

@@ -1,5 +1,6 @@
 """Tests MartletStreams applications with stale state, orphaned topics and quiet inputs, and their queries."""
 
+import signal
 import struct
 import time
 
@@ -32,6 +33,23 @@ class RecoveryCase(ApplicationCase, SingleNodeCase):
             producer.produce(f"{self.name}-{suffix}", **record)
         self.assertEqual(producer.flush(TIMEOUT), 0)
         return producer
+
+
+class RecreatedInput(RecoveryCase):
+    def test_a_recreated_source_topic_that_has_grown_past_the_position_is_processed_from_its_start(self):
+        self.create("in", "out", partitions=1)
+        self.send(*["old"] * 50)
+        instance = self.start("count")
+        instance.wait_response("get counts old", "ok 50")
+        instance.process.send_signal(signal.SIGSTOP)
+        try:
+            self.delete_topic("in")
+            self.create("in", partitions=1)
+            self.send(*["new"] * 80)
+        finally:
+            instance.process.send_signal(signal.SIGCONT)
+        instance.wait_response("get counts new", "ok 80")
+        instance.wait_line("was deleted and created again")
 
 
 class StaleState(RecoveryCase):

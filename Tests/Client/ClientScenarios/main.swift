@@ -8,6 +8,8 @@ let scenarios: [String: @Sendable (Scenario) async throws -> Void] = [
     "backpressure": { try await $0.backpressure() },
     "commits": { try await $0.commits() },
     "slowConsumer": { try await $0.slowConsumer() },
+    "recreatedTopic": { try await $0.recreatedTopic() },
+    "pollIntervalExceeded": { try await $0.pollIntervalExceeded() },
     "rebalances": { try await $0.rebalances() },
     "transactions": { try await $0.transactions() },
     "shareGroup": { try await $0.shareGroup() },

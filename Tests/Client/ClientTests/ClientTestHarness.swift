@@ -47,8 +47,13 @@ struct ClientTestHarness {
         /// If false, Metadata requests also wait in `pendingRequests`.
         var respondsToMetadata = true
 
+        /// The number of times that all topics were deleted and created again, which changes their IDs.
+        var recreationCount: UInt64 = 0
+
         func id(of topic: Identifier) -> UUID {
-            UUID(high: 77, low: UInt64(topic.utf8.reduce(1000) { $0 * 31 + UInt64($1) }))
+            UUID(
+                high: 77 + recreationCount,
+                low: UInt64(topic.utf8.reduce(1000) { $0 * 31 + UInt64($1) }))
         }
         static func port(of node: BrokerID) -> UInt16 { UInt16(9000 + node.rawValue) }
     }

@@ -59,8 +59,7 @@ public struct SinkTaskStateMachine: Sendable {
         var consumed: Int64
         /// The offset from which records must be consumed again if the task loses its buffered records.
         var safe: Int64
-        /// The offset at which the next fetched data should start, or nil after a seek.
-        var nextFetched: Int64?
+
     }
 
     private static let pollInterval = Duration.milliseconds(500)
@@ -114,22 +113,18 @@ public struct SinkTaskStateMachine: Sendable {
         agenda.append(.pollOrPut(isPaused: isPaused))
     }
 
-    /// Adds the records that the consumer has fetched from the offsets `first` up to `next` of a partition.
-    ///
-    /// - Returns: the offset at which the data should have started, if the consumer has moved without a seek.
+    /// Adds the records that the consumer has fetched from a partition, starting at the offset `first`.
     public mutating func fetched(
-        _ records: [ConsumerRecord], of partition: SinkPartition, from first: Int64,
-        upTo next: Int64
-    ) -> Int64? {
-        var position = positions[partition] ?? Position(consumed: first, safe: first)
-        let expected = exchange(&position.nextFetched, with: next)
-        positions[partition] = position
+        _ records: [ConsumerRecord], of partition: SinkPartition, from first: Int64
+    ) {
+        if positions[partition] == nil {
+            positions[partition] = Position(consumed: first, safe: first)
+        }
         if fetchedRecords.isEmpty {
             fetchedRecords = records[...]
         } else {
             fetchedRecords += records
         }
-        return expected == first ? nil : expected
     }
 
     public mutating func rebalanced(_ event: RebalanceEvent) {
@@ -273,7 +268,6 @@ public struct SinkTaskStateMachine: Sendable {
         // The records that were fetched before a pause are discarded, and fetched again after the pause.
         for partition in pauses.filter(\.isPaused).flatMap(\.partitions) {
             seeks[partition] = positions[partition]?.consumed
-            positions[partition]?.nextFetched = nil
         }
         if !seeks.isEmpty {
             discardRecords(of: Set(seeks.keys))

@@ -20,8 +20,6 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
     private var pattern: PatternSubscription?
     private var commitStart = Instant.zero
     private var knownTopics: Set<Identifier> = []
-    /// The ID of each assigned topic, and the ID that it replaced, which a broker with stale metadata may still report.
-    private var topicIDs: [Identifier: (current: TopicID, former: TopicID?)] = [:]
 
     init(_ control: TaskThreadControl, _ services: PluginServices) throws(ConnectError) {
         (self.control, self.services) = (control, services)
@@ -149,11 +147,10 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
     // MARK: The consumer
 
     private func poll(for timeout: Duration, takesRecords: Bool) throws(ConnectError) {
-        switch try consumer.poll(for: timeout, takesRecords: takesRecords, control.interruption) {
-        case .chunks(let chunks):
-            // The check follows the fetch, so the topic IDs are at least as recent as the data.
-            let rewound = try rewindRecreatedTopics()
-            for chunk in chunks where !rewound.contains(chunk.partition.topic) { try append(chunk) }
+        let event = try consumer.poll(
+            for: timeout, takesRecords: takesRecords, control.interruption, onNotice: handle)
+        switch event {
+        case .chunks(let chunks): for chunk in chunks { try append(chunk) }
         case .rebalance(let event): stateMachine.rebalanced(event)
         case .failed(let error):
             guard error.isRetriable else { throw .failed("consume from Kafka", error) }
@@ -167,18 +164,7 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
         do { try chunk.forEachRecord { records.append($0) } } catch {
             throw .failed("consume from Kafka", error)
         }
-        if let expected = stateMachine.fetched(
-            records, of: partition, from: first, upTo: chunk.nextOffset.rawValue)
-        {
-            // The consumer has applied `auto.offset.reset`, or has followed a truncation.
-            let cause =
-                first > expected
-                ? "Kafka deleted records before the task consumed them."
-                : "The partition was truncated or recreated."
-            services.log.warn(
-                "sinkOffsetReset",
-                ["partition": partition, "expected": expected, "actual": first, "cause": cause])
-        }
+        stateMachine.fetched(records, of: partition, from: first)
         if knownTopics.insert(chunk.partition.topic).inserted,
             services.worker.config[WorkerSetting.tracksTopics]
         {
@@ -186,26 +172,11 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
         }
     }
 
-    /// Restarts the topics that have a new ID from their beginning, and returns them. The consumer would otherwise
-    /// continue at the offsets of the deleted topic, and skip the first records of the new topic.
-    private func rewindRecreatedTopics() throws(ConnectError) -> Set<Identifier> {
-        let assigned = Dictionary(grouping: assignment) { Identifier($0.topic) }
-        topicIDs = topicIDs.filter { assigned[$0.key] != nil }
-        var rewound: Set<Identifier> = []
-        for (topic, id) in try consumer.topicIDs(of: Array(assigned.keys)).sorted(by: {
-            $0.key < $1.key
-        }) {
-            let known = topicIDs[topic]
-            guard id != known?.current, id != known?.former else { continue }
-            topicIDs[topic] = (id, known?.current)
-            guard known != nil else { continue }
-            services.log.warn("sinkTopicRecreated", ["topic": topic, "topicId": id.description])
-            rewound.insert(topic)
-            let partitions = assigned[topic, default: []]
-            stateMachine.forgetPositions(of: partitions)
-            for partition in partitions { consumer.seekToBeginning(of: TopicPartition(partition)) }
-        }
-        return rewound
+    private func handle(_ notice: ConsumerNotice) {
+        notice.log(as: "sink", to: services.log)
+        guard case .topicRecreated(let partition, _, _) = notice else { return }
+        // The offsets of the deleted topic must not be committed for the new topic.
+        stateMachine.forgetPositions(of: [SinkPartition(partition)])
     }
 
     private func commit(_ offsets: SinkTaskStateMachine.Offsets, waitsForResponse: Bool) {

@@ -54,8 +54,8 @@ final class SimulatedStreamThread: SimulatedGroupMember, @unchecked Sendable {
             // If the coordinator misses this request, it keeps the member until the session times out.
             let request = heartbeat(-1)
             guard let coordinator else { return end() }
-            admin?.call(
-                OutgoingRequest(request), to: .node(coordinator), within: Self.requestTimeout
+            admin?.send(
+                request, to: .node(coordinator), within: Self.requestTimeout
             ) { [self] _ in end() }
         }
     }
@@ -158,7 +158,7 @@ final class SimulatedStreamThread: SimulatedGroupMember, @unchecked Sendable {
     private func lookUpCoordinator() {
         admin?.findCoordinator(of: group, within: Self.requestTimeout) { [weak self] found in
             self?.coordinator = found.value?.id
-            self?.scheduleHeartbeat(found == nil ? Self.retryBackoff : .zero)
+            self?.scheduleHeartbeat(found.value == nil ? Self.retryBackoff : .zero)
         }
     }
 }

@@ -85,17 +85,10 @@ final class GroupMember {
     }
 
     private func describe() {
-        var request = StreamsGroupDescribeRequest()
-        request.groupIDs = [groupID]
-        let errorCode = { (response: StreamsGroupDescribeResponse) in
-            response.groups.first?.errorCode ?? .none
-        }
-        cluster.callCoordinator(OutgoingRequest(request), errorCode: errorCode) {
-            [weak self, memberID] result in
+        cluster.describeStreamsGroup(groupID) { [weak self, memberID] result in
             self?.handle { machine, now in
                 switch result {
-                case .success(let reply):
-                    machine.described(reply.response.member(memberID), now: now)
+                case .success(let response): machine.described(response.member(memberID), now: now)
                 case .failure(let error):
                     machine.described(nil, now: now)
                         + [

@@ -74,7 +74,7 @@ extension ClientError {
             .limitExceeded, .encodingFailed, .invalidPattern, .missingGroupID, .unacknowledged,
             .recordNotAcquired,
             .invalidTransactionState, .transactionAbortable, .transactionFatal, .transactionAborted,
-            .cancelled, .closed:
+            .topicRecreated, .cancelled, .closed:
             return "class org.apache.kafka.common.KafkaException"
         }
         return "class org.apache.kafka.common.errors.\(name)Exception"

@@ -106,10 +106,14 @@ struct StartupTopicCreator {
             name: Identifier(topic.name), partitionCount: topic.partitionCount,
             replicationFactor: topic.replicationFactor,
             configs: topic.cleanupPolicy.map { [ConfigSetting("cleanup.policy", $0)] } ?? [])
-        let result = await Result { () async throws(ClientError) in
-            try await admin.attempt {
-                $0.createTopic(newTopic, within: Self.requestTimeout, then: $1)
-            }
+        let result: Result<Bool, ClientError>
+        do throws(ClientError) {
+            result = .success(
+                try await admin.attempt {
+                    $0.createTopic(newTopic, within: Self.requestTimeout, then: $1)
+                })
+        } catch {
+            result = .failure(error)
         }
         await admin.close()
         guard let error = result.error else {
