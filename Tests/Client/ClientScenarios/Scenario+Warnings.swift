@@ -42,7 +42,7 @@ extension Scenario {
         }
         try await slow.withConsumer(of: topic, group: id) { consumer in
             for try await _ in consumer.records { break }
-            try await waitUntil { await consumer.assignment().isEmpty }
+            await waitUntil { await consumer.assignment().isEmpty }
             for try await record in consumer.records { return try expect(record.value, 0) }
         }
         try expect(warnings.contains("max.poll.interval.ms"), true)

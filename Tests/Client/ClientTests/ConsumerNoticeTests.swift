@@ -1,6 +1,7 @@
 import Bytes
 import ClientCore
 import Model
+import TestSupport
 import Testing
 import Wire
 import WireMessages
