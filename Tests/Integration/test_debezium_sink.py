@@ -56,7 +56,7 @@ class SinkTestCase(CaptureTestCase):
 
 
 class ChangeEvents(SinkTestCase):
-    def test_creates_a_table_with_the_sources_types_and_applies_every_operation(self):
+    def test_sink_keeps_an_automatically_created_table_equal_to_the_source_table(self):
         self.prepare_pipeline(
             "typed",
             rows=4,
@@ -80,7 +80,7 @@ class ChangeEvents(SinkTestCase):
             self.sql(columns.format("lower(attname)", "items")),
         )
 
-    def test_names_tables_after_the_source_and_takes_keys_from_the_row(self):
+    def test_sink_routes_events_by_source_table_and_deletes_by_a_key_in_the_value(self):
         table = 'CREATE TABLE "Other" ("Id" int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, version int);'
         self.prepare_pipeline(
             "named",
@@ -104,7 +104,7 @@ class ChangeEvents(SinkTestCase):
         self.assert_target("SELECT * FROM items", [["2", "2"]])
         self.assert_copied('SELECT * FROM "Other"')
 
-    def test_warns_of_deletes_and_truncates_that_it_ignores_by_default(self):
+    def test_sink_warns_when_it_ignores_delete_and_truncate_events_by_default(self):
         self.prepare_pipeline("ignoring", rows=2, skipped_operations="none")
         self.start_streaming()
         self.start_sink(delete_enabled=None)
@@ -112,14 +112,14 @@ class ChangeEvents(SinkTestCase):
         self.assert_target("SELECT id FROM items ORDER BY id", [["1"], ["2"], ["3"]])
         self.wait_for_status("delete.enabled=true", "truncate.enabled=true", name="ignoring-sink")
 
-    def test_warns_of_a_flattened_delete_if_the_key_comes_from_the_value(self):
+    def test_sink_warns_that_it_cannot_apply_a_tombstone_if_the_key_comes_from_the_value(self):
         self.prepare_pipeline("flattened", rows=2, transforms="t", transforms_t_type="ExtractNewRecordState")
         self.start_streaming()
         self.start_sink(primary_key_mode="record_value", primary_key_fields="id")
         self.sql("DELETE FROM items WHERE id = 1")
         self.wait_for_status("primary.key.mode=record_key", name="flattened-sink")
 
-    def test_writes_flattened_events_and_temporal_types_to_mariadb(self):
+    def test_sink_writes_flattened_events_and_temporal_types_to_mariadb(self):
         mariadb = MariaDB(self.cluster.port_base + 51)
         self.addCleanup(mariadb.stop)
         self.prepare_pipeline(
@@ -141,7 +141,7 @@ class ChangeEvents(SinkTestCase):
             expected=[["2", "2020-02-29", "2020-02-29 01:02:03.400000", "2020-02-29 01:00:00.000000", "[1]"]],
         )
 
-    def test_names_each_missing_privilege_and_continues_after_it_is_granted(self):
+    def test_sink_status_names_each_missing_privilege_until_the_privilege_is_granted(self):
         self.prepare_pipeline("denied", rows=1, target="CREATE ROLE writer LOGIN PASSWORD 'pw-1'")
         self.start_streaming()
         self.start_sink(connection_username="writer", connection_password="pw-1", insert_mode="insert")
@@ -153,7 +153,7 @@ class ChangeEvents(SinkTestCase):
         self.target("GRANT INSERT ON items TO writer")
         self.assert_copied()
 
-    def test_rejects_unsupported_settings_by_field(self):
+    def test_validation_reports_an_unsupported_value_under_the_name_of_its_setting(self):
         self.prepare_pipeline("rejecting")
         confluent = {"connector.class": "JdbcSink", **self.postgres.jdbc_settings(), "topics": "t"}
         for config, name, value in (
@@ -172,7 +172,7 @@ class ChangeEvents(SinkTestCase):
 
 
 class UnchangedValues(SinkTestCase):
-    def test_a_changed_key_keeps_its_toast_value(self):
+    def test_a_row_keeps_its_toast_value_in_the_copy_when_its_primary_key_changes(self):
         self.prepare_pipeline("rekey", setup=LARGE, rows=3)
         self.start_streaming()
         self.start_sink()
@@ -182,7 +182,7 @@ class UnchangedValues(SinkTestCase):
         self.assert_copied("SELECT id, version, md5(body) FROM items ORDER BY id")
         self.assertNotIn("warnings", self.status("rekey-sink"))
 
-    def test_a_value_whose_schema_has_no_placeholder_is_not_replaced(self):
+    def test_an_update_keeps_unchanged_toast_values_whose_types_cannot_hold_the_placeholder(self):
         self.prepare_pipeline(
             "floats",
             rows=1,
@@ -200,7 +200,7 @@ class UnchangedValues(SinkTestCase):
             "SELECT version, body, cardinality(vector), length(blobs[1]) FROM items", [["1", "xxxx", "2000", "9000"]]
         )
 
-    def test_a_truncated_value_that_cannot_be_read_from_the_table_keeps_its_whole_placeholder(self):
+    def test_column_truncation_does_not_shorten_the_toast_placeholder(self):
         self.prepare("renamed", setup=LARGE, rows=1, column_truncate_to_4_chars="public.items.body")
         self.start_streaming()
         self.sql("BEGIN; UPDATE items SET version = 1; ALTER TABLE items RENAME body TO content; COMMIT")
@@ -208,7 +208,7 @@ class UnchangedValues(SinkTestCase):
         self.wait(lambda: self.events()[-1]["op"] == "u", "the update")
         self.assertEqual(self.events()[-1]["after"]["body"], PLACEHOLDER)
 
-    def test_a_placeholder_without_a_row_is_a_warning_for_an_update_and_a_failure_for_a_changed_key(self):
+    def test_a_toast_placeholder_for_a_missing_row_warns_on_an_update_and_fails_on_a_key_change(self):
         self.prepare_pipeline("absent", target="CREATE TABLE items (id int PRIMARY KEY, body jsonb NOT NULL)")
         key = [{"field": "id", "type": "int32"}]
         row = [*key, {"field": "body", "type": "string", "name": "io.debezium.data.Json"}]

@@ -9,7 +9,7 @@ from confluent_kafka import Producer
 from databases import MariaDB, PostgreSQL, SQLite, eventually
 from standalone_worker import WorkerTestCase
 
-ODD = 'it\'s "é" \\ ? $1 😀'
+SPECIAL_TEXT = 'it\'s "é" \\ ? $1 😀'
 
 
 def field(name, kind, optional=True, logical=None, **members):
@@ -73,14 +73,14 @@ class Scenarios:
         eventually(lambda: len(ids()) >= len(expected), lambda: f"{expected}\n{self.worker.log()[-1500:]}")
         self.assertEqual(ids(), expected)
 
-    def test_sink_creates_upserts_deletes_and_evolves_in_record_order(self):
+    def test_sink_applies_upserts_deletes_and_new_columns_in_record_order(self):
         wider = [*ROW, field("rank", "int64", False, default=7)]
         key = [struct(KEY, n) for n in range(5)]
         self.produce(
             "people",
             (key[0], None),
             (key[1], struct(ROW, 1, "a")),
-            (key[1], struct(ROW, 1, ODD)),
+            (key[1], struct(ROW, 1, SPECIAL_TEXT)),
             (key[2], struct(ROW, 2, "b")),
             (key[2], None),
             (key[3], struct(ROW, 3, "c")),
@@ -97,7 +97,7 @@ class Scenarios:
             auto_evolve=True,
             table_name_format="t_${topic}",
         )
-        self.assert_rows("SELECT * FROM t_people ORDER BY id", [[1, ODD, 7], [3, "d", 10]])
+        self.assert_rows("SELECT * FROM t_people ORDER BY id", [[1, SPECIAL_TEXT, 7], [3, "d", 10]])
 
     def test_sink_updates_and_deletes_by_a_composite_key(self):
         self.database.sql(
@@ -115,7 +115,7 @@ class Scenarios:
         self.sink("pairs", insert_mode="update", pk_mode="record_key", delete_enabled=True, fields_whitelist="n")
         self.assert_rows("SELECT * FROM pairs ORDER BY a", [[1, "x", 5], [2, "x", 0]])
 
-    def test_sink_isolates_rejected_records_or_fails_with_their_offset(self):
+    def test_a_rejected_record_goes_to_the_dead_letter_topic_or_fails_the_sink_with_its_offset(self):
         self.database.sql("CREATE TABLE checked (id int PRIMARY KEY, name varchar(9) NOT NULL)")
         values = [
             struct(ROW, 1, "a"),
@@ -138,7 +138,7 @@ class Scenarios:
         self.sink("strict", topics="checked")
         self.assertIn("offset 0 of checked-0", eventually(lambda: self.worker.failure("strict"), "the failure"))
 
-    def test_sink_keys_a_large_batch_by_kafka_coordinates(self):
+    def test_sink_uses_topic_partition_and_offset_as_the_primary_key_in_kafka_mode(self):
         self.produce("many", *((None, struct(ROW, n, "x")) for n in range(1200)))
         self.sink("many", insert_mode="upsert", pk_mode="kafka", auto_create=True, batch_size=500)
         self.assert_rows(
@@ -160,7 +160,17 @@ class Scenarios:
             field("at", "int64", logical="Timestamp"),
         ]
         rows = [
-            [2**62, -7, 0.1, ODD, base64.b64encode(b"\0'\xff").decode(), "BNI=", 18321, 3723450, 1593651845678],
+            [
+                2**62,
+                -7,
+                0.1,
+                SPECIAL_TEXT,
+                base64.b64encode(b"\0'\xff").decode(),
+                "BNI=",
+                18321,
+                3723450,
+                1593651845678,
+            ],
             [1, *[None] * 8],
         ]
         self.produce("typed", *((None, struct(fields, *row)) for row in rows))
@@ -187,7 +197,7 @@ class Scenarios:
                 ("int64", 4),
                 ("float", 1.5),
                 ("double", 2.5),
-                ("string", ODD),
+                ("string", SPECIAL_TEXT),
                 ("bytes", "AAE="),
             )
         ]
@@ -199,7 +209,7 @@ class Scenarios:
         ]
         self.produce("created", (None, struct(fields, *(f["default"] for f in fields))))
         self.sink("created", auto_create=True)
-        self.assert_rows("SELECT c_int8, c_float, c_string, price FROM created", [[-1, 1.5, ODD, "12.34"]])
+        self.assert_rows("SELECT c_int8, c_float, c_string, price FROM created", [[-1, 1.5, SPECIAL_TEXT, "12.34"]])
         self.database.sql("INSERT INTO created (c_int32) VALUES (3)")
         self.assert_rows("SELECT count(*) FROM (SELECT DISTINCT * FROM created) d", [[1]])
 
@@ -252,7 +262,7 @@ class Scenarios:
         self.source("loose", mode="incrementing", incrementing_column_name="id")
         self.assertIn("validate.non.null", eventually(lambda: self.worker.failure("loose"), "the failure"))
 
-    def rejection(self, settings):
+    def validation_error(self, settings):
         status, body = self.worker.request(
             "PUT",
             "/connectors/rejected/config",
@@ -265,10 +275,10 @@ class Scenarios:
 class ServerScenarios(Scenarios):
     def test_wrong_password_and_unavailable_tls_are_rejected(self):
         url = self.database.jdbc_settings()["connection.url"]
-        message = self.rejection({"connection.url": f"{url}?password=wrong-secret"})
+        message = self.validation_error({"connection.url": f"{url}?password=wrong-secret"})
         self.assertIn("Check the user name", message)
         self.assertNotIn("wrong-secret", message + self.worker.log())
-        self.assertIn("TLS mode", self.rejection({"connection.url": f"{url}?sslmode=require"}))
+        self.assertIn("TLS mode", self.validation_error({"connection.url": f"{url}?sslmode=require"}))
 
     def test_source_and_sink_continue_after_the_server_is_killed(self):
         self.database.sql("CREATE TABLE relay (id int PRIMARY KEY, name text)")
@@ -297,7 +307,7 @@ class WithPostgreSQL(ServerScenarios, WorkerTestCase):
         super().setUpClass()
         cls.database = cls.start_database(PostgreSQL)
 
-    def test_sink_shortens_long_field_names_and_isolates_records_that_cannot_be_stored(self):
+    def test_sink_sends_only_the_records_that_postgresql_cannot_store_to_the_dead_letter_topic(self):
         self.database.sql("""CREATE TABLE hostile (id int PRIMARY KEY, name text UNIQUE);
             CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'refused'; END $$;
             CREATE TRIGGER refuse BEFORE INSERT ON hostile FOR EACH ROW WHEN (NEW.id = 2) EXECUTE FUNCTION refuse()""")
@@ -323,7 +333,7 @@ class WithPostgreSQL(ServerScenarios, WorkerTestCase):
         self.sink("dotted", topics="server.inventory.customers", auto_create=True)
         self.assertIn("RegexRouter", eventually(lambda: self.worker.failure("dotted"), "the failure"))
 
-    def test_sink_writes_text_to_typed_columns_and_folds_unquoted_names(self):
+    def test_sink_without_quoting_writes_strings_to_typed_columns_with_lowercase_names(self):
         self.database.sql("CREATE TABLE folded (id uuid, doc jsonb, tags text[])")
         fields = [
             field("ID", "string"),
@@ -332,11 +342,11 @@ class WithPostgreSQL(ServerScenarios, WorkerTestCase):
             field("Added", "int32"),
         ]
         uuid = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"
-        self.produce("Folded", (None, struct(fields, uuid, '{"a":1}', [ODD, None, "NULL"], 5)))
+        self.produce("Folded", (None, struct(fields, uuid, '{"a":1}', [SPECIAL_TEXT, None, "NULL"], 5)))
         self.sink("Folded", quote_sql_identifiers="never", auto_evolve=True)
         self.assert_rows(
             "SELECT id, doc, tags[1], tags[2] IS NULL, tags[3] IS NULL, added FROM folded",
-            [[uuid, '{"a": 1}', ODD, "t", "f", 5]],
+            [[uuid, '{"a": 1}', SPECIAL_TEXT, "t", "f", 5]],
         )
 
 
@@ -350,13 +360,13 @@ class WithMariaDB(ServerScenarios, WorkerTestCase):
         super().setUpClass()
         cls.database = cls.start_database(MariaDB)
 
-    def test_verifies_the_servers_certificate(self):
+    def test_verify_full_connects_only_if_the_servers_certificate_is_trusted(self):
         server, other = (self.database.make_certificate(name, self.database.directory) for name in ("server", "other"))
         plain = self.database.options
         self.addCleanup(self.restart_database, plain)
         self.restart_database([*plain, f"--ssl-cert={server}", f"--ssl-key={server[:-3]}key"])
         url = self.database.jdbc_settings()["connection.url"] + "?sslMode=verify-full&serverSslCert="
-        self.assertIn("TLS mode", self.rejection({"connection.url": url + other}))
+        self.assertIn("TLS mode", self.validation_error({"connection.url": url + other}))
         self.source(
             "cipher",
             mode="bulk",
@@ -366,7 +376,7 @@ class WithMariaDB(ServerScenarios, WorkerTestCase):
         )
         self.assertTrue(self.worker.wait("cipher", lambda: self.reader.payloads("cipher"), "a row")[0]["Value"])
 
-    def test_sink_isolates_a_record_that_exceeds_the_servers_packet_limit(self):
+    def test_a_record_larger_than_max_allowed_packet_goes_to_the_dead_letter_topic(self):
         self.addCleanup(self.database.sql, "SET GLOBAL max_allowed_packet = DEFAULT")
         self.database.sql("SET GLOBAL max_allowed_packet = 300032; CREATE TABLE sizes (id int, name longtext)")
         names = ["a\0b", "x" * 600_000, "y" * 200_000, "z" * 200_000]
@@ -382,7 +392,7 @@ class WithMariaDB(ServerScenarios, WorkerTestCase):
 
     def test_the_host_of_a_url_cannot_set_options_of_the_client_library(self):
         url = f"jdbc:mariadb://host=127.0.0.1;local-infile=1;:{self.database.port}/test"
-        self.assertIn("neither a name nor an IP address", self.rejection({"connection.url": url}))
+        self.assertIn("neither a name nor an IP address", self.validation_error({"connection.url": url}))
 
     def restart_database(self, options):
         self.database.kill()
@@ -411,11 +421,11 @@ class WithSQLite(Scenarios, WorkerTestCase):
         )
         self.assert_rows("SELECT * FROM masked", [[1, "a"]])
 
-    def test_file_outside_the_allowed_directories_is_rejected(self):
+    def test_a_sqlite_file_outside_the_allowed_directories_is_rejected(self):
         url = f"jdbc:sqlite:{self.directory}/../outside.db"
-        self.assertIn("file.connector.directories", self.rejection({"connection.url": url}))
+        self.assertIn("file.connector.directories", self.validation_error({"connection.url": url}))
 
-    def test_a_query_cannot_change_the_library_for_other_connectors(self):
+    def test_a_source_query_cannot_change_process_wide_sqlite_settings(self):
         for name, query in ("heap", "PRAGMA hard_heap_limit = 1"), ("code", "SELECT fts3_tokenizer('simple')"):
             self.source(name, mode="bulk", query=query)
             self.assertIn("not authorized", eventually(lambda: self.worker.failure(name), "the failure"))

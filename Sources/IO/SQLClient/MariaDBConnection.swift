@@ -4,7 +4,7 @@ internal import Model
 
 /// A connection to MariaDB or MySQL through MariaDB Connector/C. Sessions use `utf8mb4` and UTC.
 ///
-/// Like the JDBC drivers, it sends parameters as escaped literals, which takes one round trip per statement.
+/// Like the JDBC drivers, this class sends parameters as escaped literals, which takes one round trip per statement.
 @safe final class MariaDBConnection: SQLConnection {
     private static let sessionSettings: SQLStatement = """
         SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = CONCAT_WS(',', 'STRICT_TRANS_TABLES',
@@ -20,7 +20,7 @@ internal import Model
     private var socket: Int32 = -1
     private var columns: [SQLColumn] = []
     private var bitColumns: Set<Int> = []
-    /// The server's `max_allowed_packet`. A larger statement would make it close the connection.
+    /// The server's `max_allowed_packet`. The server closes the connection if it receives a larger statement.
     private var packetBytesMax = Int64.max
     private(set) var affectedRows = 0
     var product: SQLProduct { .mariaDB }
@@ -43,7 +43,7 @@ internal import Model
 
     deinit {
         if unsafe result != nil {
-            // Otherwise the library would read all remaining rows.
+            // Shut down the socket first, or the library reads all remaining rows before it frees the result.
             csql_shutdown(socket)
             unsafe library.pointee.mysql_free_result(result)
         }
@@ -70,7 +70,7 @@ internal import Model
         set(MYSQL_OPT_CONNECT_TIMEOUT, seconds(address.connectTimeout))
         set(MYSQL_OPT_READ_TIMEOUT, seconds(address.timeout))
         set(MYSQL_OPT_WRITE_TIMEOUT, seconds(address.timeout))
-        // Otherwise the server could request any file of this machine.
+        // Disable LOAD DATA LOCAL, with which the server could request any file on this machine.
         set(MYSQL_OPT_LOCAL_INFILE, UInt32(0))
         var texts: [(mysql_option, String?)] = [(MYSQL_SET_CHARSET_NAME, "utf8mb4")]
         let verifies = address.tlsMode == .verifyCA || address.tlsMode == .verifyFull

@@ -2,19 +2,19 @@ internal import CSQL
 internal import Model
 internal import Platform
 
-/// The COPY sub-protocol, which carries the rows of `COPY … TO STDOUT` and the replication stream. Start them with
-/// `start` or `startScript`.
+/// The COPY sub-protocol, which carries the rows of `COPY … TO STDOUT` and the replication stream. Begin either
+/// operation with `start` or `startScript`.
 extension PostgresConnection {
     /// The outcome of an attempt to read a row or a replication message.
     public enum CopyStatus: Sendable {
         case message
         /// No complete message arrived in time.
         case pending
-        /// The statement has completed, and the connection is ready for another one.
+        /// The statement has completed, and the connection is ready for the next statement.
         case ended
     }
 
-    /// Replaces the contents of `message` with the next message. Waits at most `limit` for it.
+    /// Waits at most `limit` for the next message, and replaces the contents of `message` with that message.
     public func readCopyData(into message: inout [UInt8], waiting limit: Duration) throws(SQLError)
         -> CopyStatus
     {

@@ -74,7 +74,7 @@ extension PostgresConnection {
         return columns ?? []
     }
 
-    /// Returns the next result, or nil after the last. Unless `columns` is nil, it receives the result's columns.
+    /// Returns the next result, or nil after the last. Sets `columns` to the result's columns unless it is nil.
     private func nextResult(columns: inout [SQLColumn]?) throws(SQLError) -> Result? {
         guard isBusy else { return nil }
         guard unsafe handle != nil else { throw .closed }
@@ -147,7 +147,7 @@ extension PostgresConnection {
                 postgresConnectionMessage: unsafe String(
                     nullable: pq.pointee.PQresultErrorMessage(result)))
         }
-        // The detail of a constraint violation contains the row, which does not belong in a log.
+        // The detail of a constraint violation is omitted, because it contains row data that must not be logged.
         let parts = [field("M"), state.hasPrefix("23") ? nil : field("D"), field("H")]
         return SQLError(sqlState: state, message: parts.compactMap { $0 }.joined(separator: ": "))
     }

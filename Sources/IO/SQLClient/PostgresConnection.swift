@@ -21,7 +21,7 @@ internal import Platform
     private let cancellation: SQLCancellation
     /// True from sending a statement until its last result has been read.
     var isBusy = false
-    /// The row that arrived with the description of the columns.
+    /// The result's first row. `start` reads this row to learn the columns, and `nextRow` returns it.
     var firstRow: [SQLValue]?
     public internal(set) var affectedRows = 0
     public var product: SQLProduct { .postgres }
@@ -55,14 +55,14 @@ internal import Platform
     }
 
     private func connect(to host: SQLAddress.Host, _ address: SQLAddress) throws(SQLError) {
-        let keywords = Self.keywords(host, address)
+        let keywords = Self.keywords(host, address).sorted(by: <)
         let texts =
             keywords.map { Optional(Array($0.key.utf8)) } + [nil]
             + keywords.map { Optional(Array($0.value.utf8)) } + [nil]
         unsafe handle = withCStrings(texts) {
             unsafe pq.pointee.PQconnectStartParams($0, $0 + keywords.count + 1, 0)
         }
-        // This verbosity adds the SQLSTATE to the message, which is the only place where a failed login reports it.
+        // libpq reports the SQLSTATE of a failed login only as part of a verbose error message.
         _ = unsafe pq.pointee.PQsetErrorVerbosity(handle, PQERRORS_VERBOSE)
         _ = unsafe pq.pointee.PQsetNoticeProcessor(handle, { _, _ in }, nil)
         let deadline = SystemClock.monotonic() + address.connectTimeout
@@ -87,26 +87,22 @@ internal import Platform
         guard unsafe pq.pointee.PQsetnonblocking(handle, 1) == 0 else { throw connectionFailure() }
     }
 
-    private static func keywords(_ host: SQLAddress.Host, _ address: SQLAddress) -> [(
-        key: String, value: String
-    )] {
-        // The keep-alive settings detect a vanished server within about a minute.
+    private static func keywords(_ host: SQLAddress.Host, _ address: SQLAddress) -> [String: String]
+    {
+        // The TCP keep-alive settings detect an unreachable server within about a minute.
         let standard: [String: String?] = [
             "host": host.name, "port": String(host.port), "dbname": address.database,
-            "user": address.user,
-            "password": address.password, "sslmode": address.tlsMode.rawValue,
+            "user": address.user, "password": address.password, "sslmode": address.tlsMode.rawValue,
             "sslrootcert": address.trustedCertificates, "sslcert": address.clientCertificate,
             "sslkey": address.clientKey, "sslpassword": address.clientKeyPassword,
-            "client_encoding": "UTF8",
-            "application_name": "Martlet Connect", "gssencmode": "disable", "keepalives_idle": "30",
+            "client_encoding": "UTF8", "application_name": "Martlet Connect",
+            "gssencmode": "disable", "keepalives_idle": "30",
             "keepalives_interval": "10", "keepalives_count": "3", "tcp_user_timeout": "60000",
         ]
-        return standard.compactMapValues { $0 }.merging(address.postgresOptions) { $1 }.sorted {
-            $0.key < $1.key
-        }
+        return standard.compactMapValues { $0 }.merging(address.postgresOptions) { $1 }
     }
 
-    /// Waits for the socket until the deadline or the next check for cancellation. Returns true if it is ready.
+    /// Returns true if the socket becomes ready before the deadline and before the next check for cancellation.
     func wait(readable: Bool, writable: Bool, until deadline: Instant) throws(SQLError) -> Bool {
         guard socket >= 0 else { throw .closed }
         guard !cancellation.isCancelled else { throw abandon(.cancelled) }
@@ -115,7 +111,7 @@ internal import Platform
             socket, readable, writable, Int32((slice + .microseconds(999)).inMilliseconds))
     }
 
-    /// Waits briefly for input, or if `orWritable` is true for buffer space, and reads any input.
+    /// Waits briefly until the socket is readable, or optionally writable, and then reads any available input.
     func exchange(orWritable: Bool = false, until deadline: Instant) throws(SQLError) {
         guard SystemClock.monotonic() < deadline else { throw abandon(.timedOut(after: timeout)) }
         // The TLS library may hold decrypted input although the socket is not readable.

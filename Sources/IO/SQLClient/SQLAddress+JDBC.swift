@@ -1,10 +1,10 @@
 extension SQLAddress {
     /// Parses a URL that starts with `jdbc:postgresql:`, `jdbc:mariadb:`, `jdbc:mysql:` or `jdbc:sqlite:`.
     ///
-    /// An error never repeats the URL, which may contain a password. A parameter that requests protection that this
-    /// module cannot give, such as a Java trust store, is an error.
+    /// Error messages never contain the URL, because the URL may contain a password. Security parameters that this
+    /// module cannot apply, such as a Java trust store, are rejected.
     ///
-    /// - Parameter properties: further parameters. Those in the URL take precedence.
+    /// - Parameter properties: additional connection parameters. A parameter in the URL takes precedence.
     public init(jdbcURL url: String, properties: [String: String] = [:]) throws(SQLError) {
         let parts = url.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
         let products: [String: SQLProduct] = [
@@ -75,7 +75,7 @@ extension SQLAddress {
         }
     }
 
-    /// Applies the known parameters and removes them.
+    /// Applies the supported URL parameters to this address and removes them from `parameters`.
     private mutating func apply(_ parameters: inout [String: String]) throws(SQLError) {
         user = parameters.removeValue(forKey: "user")
         password = parameters.removeValue(forKey: "password")
@@ -93,7 +93,7 @@ extension SQLAddress {
             guard let count = Int32(text), count >= 0 else {
                 throw Self.invalid("\(name) is not a positive number")
             }
-            // JDBC's 0 means no limit, for which the default limit applies here.
+            // In JDBC, 0 disables the timeout. This module limits every wait, so 0 selects the default timeout.
             if count > 0 {
                 self[keyPath: path] = product == .postgres ? .seconds(count) : .milliseconds(count)
             }

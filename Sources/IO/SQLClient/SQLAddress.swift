@@ -1,4 +1,4 @@
-/// The location of a database and the settings of connections to it.
+/// The hosts, credentials, TLS settings and timeouts with which a client connects to a database.
 public struct SQLAddress: Sendable {
     public struct Host: Equatable, Sendable {
         public var name: String
@@ -10,7 +10,7 @@ public struct SQLAddress: Sendable {
         }
     }
 
-    /// The protection of a connection, with libpq's names and meanings.
+    /// Whether a connection uses TLS and verifies the server. The cases are the values of libpq's `sslmode`.
     public enum TLSMode: String, CaseIterable, Sendable {
         case disable, allow, prefer, require
         case verifyCA = "verify-ca"
@@ -18,7 +18,7 @@ public struct SQLAddress: Sendable {
     }
 
     public var product: SQLProduct
-    /// The servers, which are tried in order. It is empty for SQLite.
+    /// The servers, which are tried in order. The array is empty for SQLite.
     public var hosts: [Host]
     /// The database's name, or for SQLite the path of its file.
     public var database: String
@@ -32,11 +32,11 @@ public struct SQLAddress: Sendable {
     /// The path of the file with the client's key.
     public var clientKey: String?
     public var clientKeyPassword: String?
-    /// The limit for connecting to one host.
+    /// The timeout for connecting to one host.
     public var connectTimeout = Duration.seconds(10)
-    /// The limit for each wait for the server, or in SQLite for a lock or the next row.
+    /// The timeout for each response from the server. In SQLite, it limits the wait for a lock or for the next row.
     public var timeout = Duration.seconds(600)
-    /// Further libpq keywords, such as `application_name`.
+    /// Additional libpq connection parameters, such as `application_name`.
     public var postgresOptions: [String: String] = [:]
     /// PostgreSQL's `search_path`.
     public var searchPath: String?

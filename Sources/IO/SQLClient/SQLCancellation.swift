@@ -1,7 +1,7 @@
 internal import CSQL
 internal import Synchronization
 
-/// A flag with which any thread ends the current and all later operations of a set of connections.
+/// A cancellation token for database connections. Any thread can use it to abort their current and future operations.
 public final class SQLCancellation: Sendable {
     private let flag = Atomic(false)
     /// The sockets of connections that block inside their library and so cannot check the flag.
@@ -18,6 +18,6 @@ public final class SQLCancellation: Sendable {
 
     func register(socket: Int32) { sockets.withLock { _ = $0.insert(socket) } }
 
-    /// Call this before the socket is closed, because its number can then be reused.
+    /// Call this method before closing the socket, because the kernel may reuse the descriptor of a closed socket.
     func unregister(socket: Int32) { sockets.withLock { _ = $0.remove(socket) } }
 }

@@ -1,10 +1,10 @@
-/// A blocking connection to a database, for use by one thread at a time. Releasing it closes it.
+/// A blocking connection to a database, for use by one thread at a time. The connection closes on deinit.
 ///
 /// A connection is unusable after an error of the kinds `connection`, `timedOut` and `cancelled`.
 public protocol SQLConnection: AnyObject {
     var product: SQLProduct { get }
 
-    /// Starts a statement and returns the columns of its result. Any unread rows of the previous one are discarded.
+    /// Starts a statement and returns the columns of its result. Unread rows of the previous result are discarded.
     func start(_ statement: SQLStatement) throws(SQLError) -> [SQLColumn]
 
     /// Returns the next row of the current result, or nil after the last. Only this row is held in memory.
@@ -21,7 +21,7 @@ extension SQLConnection {
         while try nextRow() != nil {}
     }
 
-    /// Runs a query whose result is small, such as one of the catalog. Throws if it has more than `limit` rows.
+    /// Returns all rows of a small result, such as a catalog query's. Throws if the result has more than `limit` rows.
     public func rows(_ query: SQLStatement, limit: Int = 1_000_000) throws(SQLError) -> [[SQLValue]]
     {
         _ = try start(query)
@@ -48,13 +48,13 @@ public enum SQLProduct: Sendable {
         Self.enclose(identifier, in: UInt8(ascii: self == .mariaDB ? "`" : "\""))
     }
 
-    /// Returns a string literal for statements that take no parameters, such as COPY and CREATE TABLE. It relies on
-    /// session settings that every connection of this module applies.
+    /// Returns a string literal for statements that take no parameters, such as COPY and CREATE TABLE. The escaping
+    /// relies on the session settings that every connection of this module applies.
     public func literal(_ text: String) -> String {
         Self.enclose(text, in: UInt8(ascii: "'"), escapesBackslash: self == .mariaDB)
     }
 
-    /// Works on bytes, because a quote followed by a combining mark is a different `Character`.
+    /// Quotes text. This method compares bytes, because a quote and a following combining mark form one `Character`.
     private static func enclose(_ text: String, in quote: UInt8, escapesBackslash: Bool = false)
         -> String
     {
@@ -75,7 +75,7 @@ public struct SQLColumn: Hashable, Sendable {
     /// The column's type, reduced to the distinctions that JDBC makes.
     public enum Kind: Hashable, Sendable {
         case boolean, int8, int16, int32, int64, float, double
-        /// The precision is 0 if the column has none.
+        /// A decimal type. The precision is 0 if the column is declared without a precision.
         case decimal(precision: Int, scale: Int)
         case bytes, date, time, timestamp
         /// PostgreSQL's `timestamptz` or MariaDB's `TIMESTAMP`. Connections return its values in UTC.
@@ -86,9 +86,4 @@ public struct SQLColumn: Hashable, Sendable {
 
     public let name: String
     public let kind: Kind
-
-    public init(name: String, kind: Kind) {
-        self.name = name
-        self.kind = kind
-    }
 }

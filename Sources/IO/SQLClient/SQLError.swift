@@ -16,7 +16,7 @@ public struct SQLError: Error, Equatable, Sendable, CustomStringConvertible {
         case permission
         /// A deadlock, a lock timeout, a read-only server or a lack of resources.
         case transient
-        /// A value or a constraint is at fault, so the statement may succeed with other values.
+        /// A value is invalid or violates a constraint, so the statement may succeed with other values.
         case data
         /// The statement is invalid, for example because its table does not exist.
         case statement
@@ -50,7 +50,7 @@ public struct SQLError: Error, Equatable, Sendable, CustomStringConvertible {
             "Check that the database is running and that its host and port are reachable."
         case .timedOut: "Check the load and the locks of the database, or increase the timeout."
         case .authentication:
-            "Check the user name, the password and the hosts that the server admits."
+            "Check the user name, the password and the hosts from which the user may connect."
         case .tls: "Check the TLS mode, the trusted certificates and the server's certificate."
         case .permission: "Grant the missing privilege to the database user."
         case .transient: "If the error persists, check the locks and the resources of the database."
@@ -84,7 +84,7 @@ public struct SQLError: Error, Equatable, Sendable, CustomStringConvertible {
             case ("28", _): .authentication
             case ("3D", _): .configuration
             case ("21", _), ("22", _), ("23", _), ("44", _): .data
-            // A trigger has rejected the row, or the row exceeds a limit such as that of an index entry.
+            // A trigger has rejected the row, or the row exceeds a limit such as the size of an index entry.
             case (_, "P0001"), (_, "45000"), (_, "54000"): .data
             default: .statement
             }

@@ -20,12 +20,12 @@ public enum SQLValue: Hashable, Sendable {
         }
     }
 
-    /// The value as an integer, or nil if it is not one.
+    /// The value as an integer, or nil if the value is neither an integer nor the text of an integer.
     public var integer: Int64? {
         if case .integer(let value) = self { value } else { text.flatMap { Int64($0) } }
     }
 
-    /// True for 1 and for PostgreSQL's `t`.
+    /// True if the value is the integer 1 or the text `t`, which is how PostgreSQL writes true.
     public var isTrue: Bool { self == .text("t") || integer == 1 }
 
     /// The approximate size in bytes.

@@ -31,7 +31,7 @@ internal import Platform
         else {
             throw SQLError(
                 .configuration,
-                "The SQLite file \(address.database) cannot be opened. Check its directory and its permissions"
+                "The SQLite file \(address.database) cannot be opened: \(failure().message). Check its permissions"
             )
         }
         // A configured query must not reach other files through ATTACH or VACUUM INTO.
@@ -91,14 +91,12 @@ internal import Platform
         for (index, value) in source.parameters.enumerated() {
             guard bind(value, at: Int32(clamping: index + 1)) == SQLITE_OK else { throw failure() }
         }
-        // The first step prepares the statement again if the schema has changed, so the columns are read after it.
+        // The first step prepares the statement again if the schema has changed, so read the columns afterwards.
         isAtUnreadRow = try step()
         return (0..<columnCount).map { index in
             let declared = unsafe library.pointee.sqlite3_column_decltype(statement, index)
             return unsafe SQLColumn(
-                name: library.pointee.sqlite3_column_name(statement, index).map {
-                    unsafe String(cString: $0)
-                } ?? "",
+                name: String(nullable: library.pointee.sqlite3_column_name(statement, index)),
                 kind: declared.map { Self.kind(declared: unsafe String(cString: $0)) }
                     ?? kindOfExpression(index))
         }
@@ -169,7 +167,7 @@ internal import Platform
         }
     }
 
-    /// An expression has no declared type, so its first value decides.
+    /// Infers the type of an expression from its value in the first row, because expressions have no declared type.
     private func kindOfExpression(_ index: Int32) -> SQLColumn.Kind {
         switch isAtUnreadRow ? value(index) : .null {
         case .integer: .int64

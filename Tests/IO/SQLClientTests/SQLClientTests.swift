@@ -18,7 +18,7 @@ import Testing
         #expect(address.ignoredParameters == ["x"])
     }
 
-    @Test func `the TLS parameters of each JDBC driver select a mode that is at least as strict`()
+    @Test func `the TLS parameters of each JDBC driver never select a weaker TLS mode`()
         throws
     {
         let modes: [String: SQLAddress.TLSMode] = [
@@ -82,7 +82,9 @@ import Testing
         }
     }
 
-    @Test func `an endless result is streamed, and collecting it stops at the limit`() throws {
+    @Test func `an endless result can be read row by row but not collected beyond the row limit`()
+        throws
+    {
         let connection = try connect()
         _ = try connection.start(endless(selecting: "i"))
         #expect(try connection.nextRow() == [.integer(1)])

@@ -4,7 +4,7 @@ internal import ConnectorKit
 internal import SQLClient
 internal import TimeFormats
 
-/// The settings that the source and the sink share.
+/// The connection settings that the SQL source and the SQL sink share.
 struct DatabaseSettings {
     enum Quoting: String, CaseIterable { case always, never }
 
@@ -16,25 +16,27 @@ struct DatabaseSettings {
         }
     }
     static let user = ConfigKey.string("connection.user", "The database user.").optional()
-    static let password = ConfigKey.password("connection.password", "The user's password.")
+    static let password = ConfigKey.password("connection.password", "The database password.")
         .optional()
     static let timeZone = ConfigKey.string(
-        "db.timezone", default: "UTC", "The time zone of the timestamp columns that have none."
+        "db.timezone", default: "UTC",
+        "The time zone of columns of the type timestamp without time zone."
     ).map { id throws(InvalidValue) in
         guard let zone = TimeZone(id: id) else { throw InvalidValue("The time zone is unknown.") }
         return zone
     }
     static let quoting = ConfigKey<Quoting>.choice(
         "quote.sql.identifiers", default: .always,
-        "With never, PostgreSQL names are folded to lower case.")
+        "Whether PostgreSQL table and column names keep their case. The value never converts them to lower case."
+    )
 
     private static let postgresNameBytesMax = 63
-    /// The limits of the login during validation, which occupies a thread of the REST API.
+    /// Validation tests the login on a thread of the REST API, so the number of hosts and the timeout are limited.
     private static let probeLimits = (hosts: 3, timeout: Duration.seconds(10))
 
     static let definition: ConfigDefinition = [url, user, password, timeZone, quoting]
 
-    /// The settings of both JDBC connectors that this module cannot honour.
+    /// The settings of Confluent's JDBC connectors that validation rejects, each with the values that are accepted.
     static let unsupported: KeyValuePairs<String, [String]> = [
         "jdbc.credentials.provider.class": [
             "io.confluent.connect.jdbc.util.DefaultJdbcCredentialsProvider"
@@ -44,9 +46,9 @@ struct DatabaseSettings {
 
     private(set) var address: SQLAddress
     let timeZone: TimeZone
-    private let foldsNames: Bool
+    private let lowercasesNames: Bool
 
-    /// Reads the settings. Further settings that start with `connection.` are parameters of the URL.
+    /// Reads the settings. Any other setting whose name starts with `connection.` is treated as a JDBC URL parameter.
     init(_ config: Config) throws(ConnectError) {
         let parameters = config.properties(withPrefix: "connection.").filter {
             !["url", "user", "password", "attempts", "backoff.ms"].contains($0.key)
@@ -61,17 +63,17 @@ struct DatabaseSettings {
         address.user = address.user ?? config[Self.user]
         address.password = address.password ?? config[Self.password]?.value
         timeZone = config[Self.timeZone]
-        foldsNames = config[Self.quoting] == .never && address.product == .postgres
+        lowercasesNames = config[Self.quoting] == .never && address.product == .postgres
     }
 
     var product: SQLProduct { address.product }
 
     /// Returns the name that the database stores for an identifier.
     func storedName(_ identifier: String) -> String {
-        foldsNames ? identifier.lowercased() : identifier
+        lowercasesNames ? identifier.lowercased() : identifier
     }
 
-    /// Returns the name of a field's column. PostgreSQL keeps the characters that fit in 63 bytes.
+    /// Returns the column name for a record field. PostgreSQL truncates names to 63 bytes.
     func columnName(_ field: String) -> String {
         var name = storedName(field).unicodeScalars
         guard product == .postgres else { return String(name) }
@@ -95,7 +97,8 @@ struct DatabaseSettings {
         return try address.connect(cancellation: cancellation)
     }
 
-    /// Reports a login that fails for good. A task waits for an unreachable server and shows the error in its status.
+    /// Tries to log in, and returns a problem if the error is permanent, such as a wrong password. An unreachable
+    /// server passes validation, because the task retries the connection and shows the error in its status.
     func validate(_ context: any PluginContext) -> [ConfigProblem] {
         var probe = self
         let timeout = min(address.connectTimeout, Self.probeLimits.timeout)
@@ -112,14 +115,14 @@ struct DatabaseSettings {
         }
     }
 
-    /// Converts an instant to the value of a column. Only a column without a zone holds local time.
+    /// Converts a UTC instant to the local time of `db.timezone`, unless the column's type includes a time zone.
     func local(_ instant: SQLDateTime, for kind: SQLColumn.Kind) -> SQLDateTime {
         guard kind != .zonedTimestamp else { return instant }
         let offset = timeZone.offset(atMillis: instant.epochMilliseconds)
         return SQLDateTime(days: instant.days, microseconds: instant.microseconds + offset * 1_000)
     }
 
-    /// Converts the value of a column to an instant.
+    /// Converts a column's local time in `db.timezone` to UTC, unless the column's type includes a time zone.
     func instant(_ local: SQLDateTime, from kind: SQLColumn.Kind) -> SQLDateTime {
         guard kind != .zonedTimestamp else { return local }
         let offset = local.epochMilliseconds - timeZone.millis(fromLocal: local.epochMilliseconds)

@@ -1,6 +1,6 @@
 internal import SQLClient
 
-/// The name of a table, with any database and schema before it.
+/// The name of a table, optionally qualified with its database and schema.
 struct SQLTable: Hashable, CustomStringConvertible {
     var parts: [String]
 
@@ -9,16 +9,16 @@ struct SQLTable: Hashable, CustomStringConvertible {
 
     func sql(_ product: SQLProduct) -> String { parts.map(product.quoted).joined(separator: ".") }
 
-    /// The table's schema in PostgreSQL, as SQL. A name without one is assumed to be in the default schema.
+    /// The quoted name of the table's PostgreSQL schema. An unqualified table is assumed to be in `public`.
     var schemaSQL: String { SQLProduct.postgres.quoted(parts.dropLast().last ?? "public") }
 
-    /// Returns the remedy for a PostgreSQL user who lacks one of `privileges`.
+    /// Returns the advice to grant `privileges` on this table to a PostgreSQL user, for use in an error message.
     func grant(_ privileges: String, to user: String) -> String {
         "Run GRANT USAGE ON SCHEMA \(schemaSQL) TO \(user); GRANT \(privileges) ON \(sql(.postgres)) TO \(user)."
     }
 }
 
-/// A column of a table.
+/// The name, type and constraints of a column in a table or a query result.
 struct TableColumn {
     var name: String
     var kind: SQLColumn.Kind
@@ -29,7 +29,7 @@ struct TableColumn {
 }
 
 extension [TableColumn] {
-    /// Returns the column with this name, or else one whose name differs only in case.
+    /// Returns the index of the named column. An exact match takes precedence over a case-insensitive match.
     func index(named name: String) -> Int? {
         firstIndex { $0.name == name } ?? firstIndex { $0.name.lowercased() == name.lowercased() }
     }
@@ -62,7 +62,7 @@ extension SQLConnection {
             }
         let properties = try rows(query).filter { $0.count == (product == .postgres ? 5 : 3) }
         guard let first = properties.first else { return nil }
-        // The row type has the columns too, and a sink that only inserts may lack the SELECT privilege for the table.
+        // A sink may lack the SELECT privilege on the table, so this query selects from the table's row type instead.
         let rowType =
             product == .postgres ? first[4].text.map { "(SELECT (NULL::\($0)).*) t" } : nil
         return try columns(in: rowType ?? table.sql(product)).map { column in
@@ -74,7 +74,7 @@ extension SQLConnection {
         }
     }
 
-    /// Returns the columns of an item of a FROM clause.
+    /// Returns the columns of a table or subquery. `source` is the SQL text that follows FROM.
     func columns(in source: String) throws(SQLError) -> [TableColumn] {
         let columns = try start("SELECT * FROM \(sql: source) WHERE 1 = 0")
         while try nextRow() != nil {}

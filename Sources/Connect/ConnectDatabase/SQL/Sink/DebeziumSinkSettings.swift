@@ -1,14 +1,7 @@
 internal import ConnectAPI
 
-/// The settings of Debezium's JDBC sink. Most of them translate into those of `SinkSettings`.
+/// The settings of Debezium's JDBC sink. Most settings are translated to their equivalents in `SinkSettings`.
 struct DebeziumSinkSettings {
-    private enum KeyMode: String, CaseIterable {
-        case noKey = "none"
-        case kafka
-        case recordKey = "record_key"
-        case recordValue = "record_value"
-    }
-
     private enum Evolution: String, CaseIterable {
         case disabled = "none"
         case validateOnly = "validate-only"
@@ -22,45 +15,52 @@ struct DebeziumSinkSettings {
 
     private static let user = ConfigKey.string("connection.username", "The database user.")
         .optional()
-    private static let keyMode = ConfigKey<KeyMode>.choice(
-        "primary.key.mode", default: .noKey, "The source of the primary key.")
+    private static let keyMode = ConfigKey<SinkSettings.KeyMode>.choice(
+        "primary.key.mode", default: .noKey, "The part of the record that provides the primary key."
+    )
     private static let keyFields = ConfigKey.list(
         "primary.key.fields", default: [], "The names of the primary key's columns.")
     private static let deletes = ConfigKey.boolean(
         "delete.enabled", default: false, "Whether delete events and tombstones delete the row.")
     private static let evolution = ConfigKey<Evolution>.choice(
         "schema.evolution", default: .disabled,
-        "With basic, the sink creates missing tables and columns.")
+        "The value basic makes the sink create missing tables and columns.")
     private static let tableFormat = ConfigKey.string(
         "collection.name.format", default: "${topic}",
-        "The table's name, which may contain ${topic} and ${source.table}. Its earlier name is table.name.format."
+        "The table's name, which may contain ${topic} and ${source.table}. The deprecated name is table.name.format."
     ).nonEmpty()
     private static let quotes = ConfigKey.boolean(
         "quote.identifiers", default: false,
-        "With false, PostgreSQL names are folded to lower case.")
+        "Whether PostgreSQL table and column names keep their case instead of becoming lower case.")
     private static let timeZone = ConfigKey.string(
         "use.time.zone", default: "UTC",
-        "The time zone of the timestamp columns that have none. Its earlier name is database.time_zone."
+        "The time zone of columns of the type timestamp without time zone. The deprecated name is database.time_zone."
     )
     private static let included = ConfigKey.list(
         "field.include.list", default: [],
-        "The fields to write, as field or topic:field. The default is all.")
+        "The fields to write, as field or topic:field. By default, all fields are written.")
     private static let excluded = ConfigKey.list(
         "field.exclude.list", default: [], "The fields to ignore, as field or topic:field.")
     private static let batchSize = ConfigKey.int(
-        "batch.size", default: 500, in: 0...Int(Int32.max), "The rows per statement.")
+        "batch.size", default: 500, in: 0...Int(Int32.max),
+        "The maximum number of rows per statement.")
     private static let retriesMax = ConfigKey.int(
         "flush.max.retries", default: 5, in: 0...Int(Int32.max),
-        "The consecutive failures to retry before the task fails.")
+        "How many times a failed write is retried before the task fails.")
     private static let retryBackoff = ConfigKey.milliseconds(
         "flush.retry.delay.ms", default: 1_000, "The wait before a retry.")
 
     static let definition: ConfigDefinition = [
         DatabaseSettings.url, user, DatabaseSettings.password, SinkSettings.insertMode, keyMode,
-        keyFields, deletes,
-        truncates, evolution, tableFormat, quotes, timeZone, included, excluded, batchSize,
-        retriesMax, retryBackoff,
-        SinkSettings.placeholder,
+        keyFields, deletes, truncates, evolution, tableFormat, quotes, timeZone, included, excluded,
+        batchSize, retriesMax, retryBackoff, SinkSettings.placeholder,
+    ]
+
+    /// Debezium's name for each setting of `SinkSettings` that error messages mention.
+    static let names = [
+        SinkSettings.keyMode.name: keyMode.name, SinkSettings.keyFields.name: keyFields.name,
+        SinkSettings.tableFormat.name: tableFormat.name,
+        SinkSettings.valueFields.name: included.name,
     ]
 
     private static let passthrough = "io.debezium.sink.naming.PassthroughCollectionNamingStrategy"
@@ -80,40 +80,39 @@ struct DebeziumSinkSettings {
     let replacesDots: Bool
     /// True if the table's name depends on the event's `source`.
     let usesSource: Bool
+    private let tableFormat: String
 
     init(_ config: Config) {
         self.config = config
         replacesDots =
             config.properties["collection.naming.strategy"]?.trimmedAsInJava != Self.passthrough
-        usesSource = Self.text(of: Self.tableFormat, earlier: "table.name.format", in: config)
-            .contains("${source.")
+        tableFormat = config.value(Self.tableFormat, deprecatedName: "table.name.format")
+        usesSource = tableFormat.contains("${source.")
     }
 
-    /// The equivalent settings of `SinkSettings`.
+    /// These settings, translated to the names and values of `SinkSettings`.
     var translated: [String: String] {
         var result: [String: String] = [:]
-        // Hibernate passes these to the JDBC driver.
+        // Debezium's sink passes the settings with this prefix to the JDBC driver.
         for (name, value) in config.properties(withPrefix: "hibernate.connection.") {
             result["connection." + name] = value
         }
         let unchanged = [
             DatabaseSettings.url.name, DatabaseSettings.password.name, SinkSettings.insertMode.name,
-            Self.deletes.name,
-            SinkSettings.placeholder.name,
+            Self.deletes.name, SinkSettings.placeholder.name,
         ]
         for name in unchanged { result[name] = config.properties[name] }
         result[DatabaseSettings.user.name] = config[Self.user]
         let evolves = String(config[Self.evolution] == .basic)
         let derived = [
-            DatabaseSettings.timeZone.name: Self.text(
-                of: Self.timeZone, earlier: "database.time_zone", in: config),
+            DatabaseSettings.timeZone.name: config.value(
+                Self.timeZone, deprecatedName: "database.time_zone"),
             DatabaseSettings.quoting.name: config[Self.quotes] ? "always" : "never",
             SinkSettings.keyMode.name: config[Self.keyMode].rawValue,
             SinkSettings.keyFields.name:
                 config[Self.keyMode] == .kafka ? "" : config[Self.keyFields].joined(separator: ","),
             SinkSettings.creates.name: evolves, SinkSettings.evolves.name: evolves,
-            SinkSettings.tableFormat.name: Self.text(
-                of: Self.tableFormat, earlier: "table.name.format", in: config),
+            SinkSettings.tableFormat.name: tableFormat,
             SinkSettings.batchSize.name: String(config[Self.batchSize]),
             SinkSettings.retriesMax.name: String(config[Self.retriesMax]),
             SinkSettings.retryBackoff.name: config.properties[Self.retryBackoff.name] ?? "1000",
@@ -124,7 +123,7 @@ struct DebeziumSinkSettings {
 
     var problems: [ConfigProblem] {
         let mode = config[Self.keyMode]
-        let format = Self.sourceFields.reduce(translated[SinkSettings.tableFormat.name] ?? "") {
+        let format = Self.sourceFields.reduce(tableFormat) {
             $0.replacing("${source.\($1)}", with: "")
         }
         let checks: [(isViolated: Bool, name: String, message: String)] = [
@@ -135,7 +134,7 @@ struct DebeziumSinkSettings {
             ),
             (
                 config[SinkSettings.insertMode] != .insert && mode == .noKey, Self.keyMode.name,
-                "This insert.mode needs a primary.key.mode other than none."
+                "Upserts and updates need a primary.key.mode other than none."
             ),
             (
                 !config[Self.included].isEmpty && !config[Self.excluded].isEmpty,
@@ -159,10 +158,10 @@ struct DebeziumSinkSettings {
             && (included.isEmpty || included.contains(where: names.contains))
     }
 
-    private static func text(of key: ConfigKey<String>, earlier: String, in config: Config)
-        -> String
-    {
-        guard config.properties[key.name] == nil else { return config[key] }
-        return config.properties[earlier] ?? config[key]
+}
+
+extension Config {
+    fileprivate func value(_ key: ConfigKey<String>, deprecatedName: String) -> String {
+        (properties[key.name] == nil ? properties[deprecatedName] : nil) ?? self[key]
     }
 }

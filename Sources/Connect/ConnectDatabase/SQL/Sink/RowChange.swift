@@ -4,14 +4,15 @@ internal import ConnectAPI
 struct RowChange {
     enum Action { case write, delete, truncate }
 
-    /// The record. The value of a change event has been replaced by its row.
+    /// The record to apply. For a change event, the value is the event's `after` or `before` row.
     var record: SinkRecord
     var action: Action
-    /// The values of `DebeziumSinkSettings.sourceFields`, if the table's name depends on them.
+    /// The values of `DebeziumSinkSettings.sourceFields`, or an empty array if the table's name uses none.
     var source: [String] = []
 }
 
-/// The interpretation of records as changes. Only Debezium's sink reads change events, and ignores some of them.
+/// A reader that decides whether a record writes a row, deletes a row or truncates the table. It unwraps change events
+/// only if the connector is configured as Debezium's sink.
 final class RowChangeReader {
     private let debezium: DebeziumSinkSettings?
     private let warnings: TaskWarnings
@@ -53,7 +54,7 @@ final class RowChangeReader {
             }
         } else if value.isNull {
             if deletes, hasKeyInValue, hasFlattenedRecords { warnOfTombstone(record) }
-            // A tombstone names neither the table nor the row in these cases. The delete event before it does.
+            // These settings need the record's value, which a tombstone lacks. The preceding delete event is applied.
             if debezium.usesSource || hasKeyInValue { return nil }
         } else if value.struct?.schema.name?.hasSuffix("SchemaChangeValue") == true {
             return nil
@@ -74,7 +75,7 @@ final class RowChangeReader {
         return nil
     }
 
-    /// Warns that a row is not deleted. Among flattened records, no delete event precedes a tombstone.
+    /// Warns that a tombstone is ignored. In a topic of flattened records, no delete event removes the row instead.
     private func warnOfTombstone(_ record: SinkRecord) {
         warnings.set(
             "tombstoneIgnored", about: record.record.topic,
@@ -83,7 +84,7 @@ final class RowChangeReader {
         )
     }
 
-    /// Warns once, unless the user has chosen to ignore such events.
+    /// Warns about the first ignored delete or truncate event, unless the user has explicitly set `setting` to false.
     private func ignore(_ change: RowChange, setting: String) {
         guard ignoredActions.insert(change.action).inserted,
             debezium?.config.properties[setting] == nil
@@ -91,11 +92,11 @@ final class RowChangeReader {
         warnings.set(
             "\(change.action)Ignored",
             "The sink ignores \(change.action) events by default, such as the one at offset \(change.record.offset) "
-                + "of \(change.record.origin). Set \(setting)=true to apply them, or to false to accept this."
+                + "of \(change.record.origin). Set \(setting)=true to apply such events, or to false to ignore them."
         )
     }
 
-    /// Some converters drop the names of schemas.
+    /// Recognizes Debezium's envelope by its schema name, or by its fields if the converter has dropped the name.
     private static func isChangeEvent(_ schema: Schema) -> Bool {
         schema.field("op") != nil
             && (schema.name?.hasSuffix(".Envelope") ?? (schema.field("after") != nil))

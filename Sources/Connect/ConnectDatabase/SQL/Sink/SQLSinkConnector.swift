@@ -1,7 +1,7 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// A sink that writes records as rows, with the settings of the JDBC sink connector. It delivers at least once.
+/// A sink connector that writes each record as a row, at least once. It uses the settings of Confluent's JDBC sink.
 final class SQLSinkConnector: SinkConnector {
     static let descriptor = PluginDescriptor(
         className: "io.confluent.connect.jdbc.JdbcSinkConnector",
@@ -65,7 +65,7 @@ final class SQLSinkTask: SinkTask {
             guard error.isRetriable else { throw error }
             consecutiveFailures += 1
             guard consecutiveFailures <= settings[SinkSettings.retriesMax] else {
-                throw ConnectError(.failed, error.message)
+                throw ConnectError(.failed, error.message, remedy: error.remedy)
             }
             context.setRetryBackoff(settings[SinkSettings.retryBackoff])
             throw error
@@ -74,15 +74,11 @@ final class SQLSinkTask: SinkTask {
 
     func stop() { writer = nil }
 
-    /// Writes records. If the database rejects their values, it halves the batch until it has isolated each cause.
+    /// Writes records. If the batch is rejected, this method bisects the batch to find and report each invalid record.
     private func write(_ records: [SinkRecord], with writer: TableWriter) throws {
-        let cause: String
-        do {
-            return try writer.write(records)
-        } catch let error as SQLError where error.kind == .data {
-            cause = error.description
-        } catch let error as ConnectError where error.kind == .data {
-            cause = error.description
+        let cause: any Error
+        do { return try writer.write(records) } catch  where error.isCausedByRecord {
+            cause = error
         }
         guard records.count == 1 else {
             try write(Array(records[..<(records.count / 2)]), with: writer)

@@ -4,7 +4,7 @@ internal import ConnectAPI
 struct SinkField {
     enum Origin {
         case topic, partition, offset
-        /// The whole key, which is not a struct.
+        /// The entire record key, if the key is a primitive value.
         case key
         case keyField(Field)
         case valueField(Field)
@@ -27,25 +27,22 @@ struct SinkField {
         }
     }
 
-    /// Returns the key's fields and then the others, for the records of one shape.
+    /// Returns the fields to write for a record shape. The primary key's fields come first.
     static func fields(of shape: RecordShape, settings: SinkSettings) throws(ConnectError)
         -> [SinkField]
     {
         guard shape.action != .truncate else { return [] }
-        return try keyAndValueFields(of: shape, settings: settings).map { field in
-            // Debezium's sink restores a column name that the source has adjusted.
-            guard settings.debezium != nil,
-                let original = field.schema.parameter("__debezium.source.column.name")
-            else { return field }
-            var renamed = field
-            renamed.name = original
-            return renamed
+        var fields = try keyAndValueFields(of: shape, settings: settings)
+        // Debezium's sink uses the original column name if the source connector has adjusted the field name.
+        for index in fields.indices where settings.debezium != nil {
+            let original = fields[index].schema.parameter("__debezium.source.column.name")
+            fields[index].name = original ?? fields[index].name
         }
+        return fields
     }
 
     private static func keyAndValueFields(of shape: RecordShape, settings: SinkSettings)
-        throws(ConnectError)
-        -> [SinkField]
+        throws(ConnectError) -> [SinkField]
     {
         let keys = try keyFields(of: shape, settings: settings)
         guard shape.action == .write else { return keys }
@@ -90,13 +87,15 @@ struct SinkField {
             guard let schema = mode == .recordKey ? shape.key : shape.value else {
                 throw ConnectError(
                     .data, "The record's \(part) is null or has no schema.",
-                    remedy: "Change \(settings.names.keyMode) or the converter.")
+                    remedy: "Change \(settings.name(of: SinkSettings.keyMode)) or the converter.")
             }
             if mode == .recordKey, schema.kind != .struct {
                 guard names.count == 1 else {
                     throw ConnectError(
                         .data, "The record's key is not a struct.",
-                        remedy: "Name its column in \(settings.names.keyFields).")
+                        remedy:
+                            "Name the key's column in \(settings.name(of: SinkSettings.keyFields))."
+                    )
                 }
                 return [SinkField(name: names[0], schema: schema, origin: .key, isKey: true)]
             }
@@ -104,7 +103,7 @@ struct SinkField {
             guard !fields.isEmpty, fields.count >= names.count else {
                 throw ConnectError(
                     .data, "The record's \(part) lacks a field of the primary key.",
-                    remedy: "Correct \(settings.names.keyFields).")
+                    remedy: "Correct \(settings.name(of: SinkSettings.keyFields)).")
             }
             return fields.map {
                 SinkField(
@@ -115,7 +114,7 @@ struct SinkField {
     }
 }
 
-/// The properties of a record that determine its statement.
+/// The topic, schemas and action of a record. Records with the same shape are written with the same SQL statement.
 struct RecordShape: Hashable {
     let topic: String
     let key: Schema?
@@ -128,7 +127,7 @@ struct RecordShape: Hashable {
         topic = record.topic
         action = change.action
         source = change.source
-        // A struct's own schema describes its values, whatever a transform has declared.
+        // A transform may declare a schema that differs from the struct's schema. Only the latter matches the values.
         key = record.key.value.isNull ? nil : record.key.value.struct?.schema ?? record.key.schema
         value = record.value.value.struct?.schema
     }

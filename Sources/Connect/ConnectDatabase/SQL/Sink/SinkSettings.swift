@@ -14,13 +14,14 @@ struct SinkSettings {
     }
 
     static let insertMode = ConfigKey<InsertMode>.choice(
-        "insert.mode", default: .insert, "The statement for a record.")
+        "insert.mode", default: .insert, "The kind of SQL statement that writes a record.")
     static let keyMode = ConfigKey<KeyMode>.choice(
-        "pk.mode", default: .noKey, "The source of the primary key.")
+        "pk.mode", default: .noKey, "The part of the record that provides the primary key.")
     static let keyFields = ConfigKey.list(
         "pk.fields", default: [], "The names of the primary key's columns.")
     static let valueFields = ConfigKey.list(
-        "fields.whitelist", default: [], "The value's fields to write. The default is all.")
+        "fields.whitelist", default: [],
+        "The value fields to write. By default, all fields are written.")
     static let deletes = ConfigKey.boolean(
         "delete.enabled", default: false, "Whether a null value deletes the row.")
     static let creates = ConfigKey.boolean(
@@ -32,10 +33,11 @@ struct SinkSettings {
         "The table's name, in which ${topic} stands for the topic."
     ).nonEmpty()
     static let batchSize = ConfigKey.int(
-        "batch.size", default: 3_000, in: 0...Int(Int32.max), "The rows per statement.")
+        "batch.size", default: 3_000, in: 0...Int(Int32.max),
+        "The maximum number of rows per statement.")
     static let retriesMax = ConfigKey.int(
         "max.retries", default: 10, in: 0...Int(Int32.max),
-        "The consecutive failures to retry before the task fails.")
+        "How many times a failed write is retried before the task fails.")
     static let retryBackoff = ConfigKey.milliseconds(
         "retry.backoff.ms", default: 3_000, "The wait before a retry.")
     static let usesDefaults = ConfigKey.boolean(
@@ -43,7 +45,7 @@ struct SinkSettings {
         "Whether a null field is written as its schema's default.")
     static let placeholder = ConfigKey.string(
         "unavailable.value.placeholder", default: "__debezium_unavailable_value",
-        "The value that leaves a column of an existing row unchanged. The empty string disables this."
+        "The placeholder value that leaves a column of an existing row unchanged. An empty string disables the check."
     )
 
     static let definition =
@@ -72,24 +74,15 @@ struct SinkSettings {
         ValueEncoder(database: database, createsDebeziumTypes: debezium != nil)
     }
 
-    /// The names of the settings that error messages recommend.
-    var names:
-        (
-            keyMode: String, keyFields: String, table: String, fields: String, creation: String,
-            evolution: String
-        )
-    {
-        guard debezium != nil else {
-            return (
-                "pk.mode", "pk.fields", "table.name.format", "fields.whitelist", "auto.create=true",
-                "auto.evolve=true"
-            )
-        }
-        return (
-            "primary.key.mode", "primary.key.fields", "collection.name.format",
-            "field.include.list",
-            "schema.evolution=basic", "schema.evolution=basic"
-        )
+    /// Returns the name under which the user configures a setting, for use in error messages.
+    func name(of key: some AnyConfigKey) -> String {
+        debezium == nil
+            ? key.entry.name : DebeziumSinkSettings.names[key.entry.name] ?? key.entry.name
+    }
+
+    /// Returns the assignment that enables `auto.create` or `auto.evolve`, for use in error messages.
+    func enabling(_ key: ConfigKey<Bool>) -> String {
+        debezium == nil ? "\(key.name)=true" : "schema.evolution=basic"
     }
 
     subscript<Parsed>(key: ConfigKey<Parsed>) -> Parsed { config[key] }
@@ -101,7 +94,7 @@ struct SinkSettings {
             (self[Self.deletes] && mode != .recordKey, "delete.enabled needs pk.mode=record_key."),
             (
                 self[Self.insertMode] != .insert && mode == .noKey,
-                "This insert.mode needs a pk.mode other than none."
+                "Upserts and updates need a pk.mode other than none."
             ),
             (
                 mode == .kafka && ![0, 3].contains(self[Self.keyFields].count),
@@ -118,7 +111,7 @@ struct SinkSettings {
             ?? (self[Self.valueFields].isEmpty || self[Self.valueFields].contains(field))
     }
 
-    /// Returns the table for records of one shape. A dot separates the schema from the table, except in SQLite.
+    /// Returns the table to which records are written. Except in SQLite, a dot separates the schema from the table.
     func table(for shape: RecordShape) -> SQLTable {
         let fields =
             shape.source.isEmpty ? [] : DebeziumSinkSettings.sourceFields.map { "source." + $0 }

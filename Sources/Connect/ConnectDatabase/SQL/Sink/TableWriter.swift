@@ -1,10 +1,12 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// One connection of the sink. It creates and alters tables, and writes records in their order.
+/// A writer that applies records in order over one database connection, and creates and alters tables as needed.
 final class TableWriter {
+    private typealias Keys = SinkSettings
+
     private static let plansMax = 1_000
-    /// The limit on the parameters of one statement, well below MariaDB's `max_allowed_packet`.
+    /// The maximum total size of a statement's parameters. It is well below MariaDB's `max_allowed_packet`.
     private static let statementBytesMax = 1 << 20
 
     private let connection: any SQLConnection
@@ -24,7 +26,7 @@ final class TableWriter {
 
     /// Writes records in one transaction. After an error of the kind `data`, nothing has been written.
     func write(_ records: [SinkRecord]) throws {
-        // MariaDB commits at every DDL statement, so all of them precede the transaction.
+        // MariaDB commits at every DDL statement, so tables are created and altered before the transaction begins.
         let rows = try records.compactMap(reader.change).compactMap { change in
             try plan(for: RecordShape(change)).map { ($0, try $0.row(change.record)) }
         }
@@ -34,9 +36,7 @@ final class TableWriter {
             var rest = rows[...]
             while !rest.isEmpty { rest = rest.dropFirst(try writePrefix(of: rest)) }
             try connection.execute("COMMIT")
-        } catch
-            where (error as? SQLError)?.kind == .data || (error as? ConnectError)?.kind == .data
-        {
+        } catch  where error.isCausedByRecord {
             try connection.execute("ROLLBACK")
             throw error
         }
@@ -51,7 +51,7 @@ final class TableWriter {
         }
         var (batch, keys, bytes): ([[SQLValue]], Set<ArraySlice<SQLValue>>, Int) = ([], [], 0)
         for (next, row) in rows.prefix(plan.rowsMax) {
-            // PostgreSQL rejects an upsert that has one key twice.
+            // PostgreSQL rejects an upsert statement in which two rows have the same key.
             guard next === plan, bytes < Self.statementBytesMax, row.unchanged.isEmpty,
                 plan.operation != .upsert || keys.insert(row.values[..<plan.keyCount]).inserted
             else { break }
@@ -77,7 +77,7 @@ final class TableWriter {
                     "Insert the row with its new key into \(plan.table). To prevent this, set REPLICA IDENTITY "
                     + "FULL on the source table.")
         }
-        // An update may lack its row when records are repeated after a crash, so this must not stop the task.
+        // After a crash, a redelivered update may refer to a deleted row, so a missing row must not stop the task.
         try execute(plan.statement([row.values]), of: plan)
         guard !isSuperseded else { return }
         warnings.set(
@@ -96,12 +96,12 @@ final class TableWriter {
         }
     }
 
-    /// Returns nil for a delete or a truncate of a table that the sink has not created yet.
+    /// Returns the plan for a record shape, after creating or altering the table if necessary. Returns nil for a delete
+    /// or a truncate of a table that the sink has not created yet.
     private func plan(for shape: RecordShape) throws -> WritePlan? {
         if let plan = plans[shape] { return plan }
-        let (table, fields) = (
-            settings.table(for: shape), try SinkField.fields(of: shape, settings: settings)
-        )
+        let table = settings.table(for: shape)
+        let fields = try SinkField.fields(of: shape, settings: settings)
         try checkNames(of: table, fields: fields)
         let existing = try settings.database.address.explainingPermissionErrors {
             try connection.columns(of: table)
@@ -117,7 +117,7 @@ final class TableWriter {
         guard Set(indexes).count == fields.count else {
             throw ConnectError(
                 .data, "The record's fields do not have distinct columns in \(table).",
-                remedy: "Rename them with a transform.")
+                remedy: "Rename the fields with a transform.")
         }
         let plan = WritePlan(
             table: table, fields: fields, targets: indexes.map { columns[$0] },
@@ -144,7 +144,7 @@ final class TableWriter {
                 .failed,
                 "The table name '\(table)' is invalid, because a dot separates the schema from the table.",
                 remedy:
-                    "Set \(settings.names.table), or rename the topic with the transform RegexRouter."
+                    "Set \(settings.name(of: Keys.tableFormat)), or rename the topic with the transform RegexRouter."
             )
         }
     }
@@ -154,10 +154,11 @@ final class TableWriter {
             throw ConnectError(
                 .failed, "The table \(table) does not exist.",
                 remedy:
-                    "Create it, correct \(settings.names.table), or set \(settings.names.creation)."
+                    "Create the table, correct \(settings.name(of: Keys.tableFormat)), "
+                    + "or set \(settings.enabling(Keys.creates))."
             )
         }
-        var parts = try fields.map { try definition(of: $0, allowsRequired: true) }
+        var parts = try fields.map { try definition(of: $0, isNewTable: true) }
         let key = fields.filter(\.isKey).map(quotedName)
         if !key.isEmpty { parts.append("PRIMARY KEY (\(key.joined(separator: ", ")))") }
         let options = connection.product == .mariaDB ? " CHARACTER SET utf8mb4" : ""
@@ -175,10 +176,10 @@ final class TableWriter {
             throw ConnectError(
                 .data, "The table \(table) has no column '\(field.name)'.",
                 remedy: field.isKey
-                    ? "Correct \(settings.names.keyFields) or the table's key."
-                    : "Add the column, or set \(settings.names.evolution).")
+                    ? "Correct \(settings.name(of: Keys.keyFields)) or the table's key."
+                    : "Add the column, or set \(settings.enabling(Keys.evolves)).")
         }
-        let column = try definition(of: field, allowsRequired: false)
+        let column = try definition(of: field, isNewTable: false)
         let sql = "ALTER TABLE \(table.sql(connection.product)) ADD COLUMN \(column)"
         do {
             return try settings.database.address.explainingPermissionErrors {
@@ -187,19 +188,18 @@ final class TableWriter {
                 "Run ALTER TABLE \(table.sql(.postgres)) OWNER TO \($0), or have the owner run \(sql)."
             }
         } catch let error as SQLError where error.kind == .statement {
-            // The table exists, so the field is the cause. Records without it can still be written.
+            // The table exists, so this field caused the error. Records without the field can still be written.
             throw ConnectError(
                 .data, "The column '\(field.name)' cannot be added to \(table). \(error)",
                 remedy: "Rename or remove the field with a transform.")
         }
     }
 
-    /// Runs DDL and returns the table's columns. It ignores an error if another task has just made the same change.
+    /// Runs DDL and returns the table's columns. An error is ignored if another task has made the same change.
     private func alter(_ table: SQLTable, _ sql: String, isDone: ([TableColumn]) -> Bool) throws
         -> [TableColumn]
     {
-        let outcome = Result { () throws(SQLError) in try connection.execute(SQLStatement(sql: sql))
-        }
+        let outcome = Result { () throws(SQLError) in try connection.execute("\(sql: sql)") }
         if case .failure(let error) = outcome, error.kind != .statement, error.kind != .data {
             throw error
         }
@@ -213,8 +213,8 @@ final class TableWriter {
             remedy: "Use shorter table and field names.")
     }
 
-    /// Existing rows have no value for an added column, so only a new table has required columns.
-    private func definition(of field: SinkField, allowsRequired: Bool) throws(ConnectError)
+    /// Returns a column definition. Only a new table may have NOT NULL columns, because existing rows have no value.
+    private func definition(of field: SinkField, isNewTable: Bool) throws(ConnectError)
         -> String
     {
         guard let type = encoder.columnType(field.schema, isKey: field.isKey) else {
@@ -223,7 +223,7 @@ final class TableWriter {
                 "The field '\(field.name)' has the type \(field.schema), for which the database has no column type.",
                 remedy:
                     "Use a transform such as ExtractNewRecordState or Flatten, or leave it out of "
-                    + "\(settings.names.fields)."
+                    + "\(settings.name(of: Keys.valueFields))."
             )
         }
         var sql = "\(quotedName(field)) \(type.sql)"
@@ -234,10 +234,17 @@ final class TableWriter {
             sql += " DEFAULT \(encoder.literal(value))"
         }
         return sql
-            + (allowsRequired && (field.isKey || !field.schema.isOptional) ? " NOT NULL" : "")
+            + (isNewTable && (field.isKey || !field.schema.isOptional) ? " NOT NULL" : "")
     }
 
     private func quotedName(_ field: SinkField) -> String {
         connection.product.quoted(settings.database.columnName(field.name))
+    }
+}
+
+extension Error {
+    /// True if the contents of a record caused the error, so that other records can still be written.
+    var isCausedByRecord: Bool {
+        (self as? SQLError)?.kind == .data || (self as? ConnectError)?.kind == .data
     }
 }

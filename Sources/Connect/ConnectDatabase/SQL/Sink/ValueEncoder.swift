@@ -1,9 +1,9 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The conversion of Connect's schemas to column types, and of its values to parameters.
+/// An encoder that maps Connect schemas to SQL column types, and Connect values to statement parameters.
 struct ValueEncoder {
-    /// The microseconds in the unit of each of Debezium's temporal types, as a fraction.
+    /// For each of Debezium's temporal types, the fraction that converts a value to microseconds.
     private static let debeziumUnits: [String: (multiplier: Int128, divisor: Int128)] = [
         "io.debezium.time.Date": (86_400_000_000, 1), "io.debezium.time.Time": (1_000, 1),
         "io.debezium.time.Timestamp": (1_000, 1), "io.debezium.time.MicroTime": (1, 1),
@@ -23,7 +23,7 @@ struct ValueEncoder {
 
     private var product: SQLProduct { database.product }
 
-    /// Returns the type of a new column and its kind, or nil if the database has none for the schema.
+    /// Returns the SQL type and the kind of a new column, or nil if the database has no type for the schema.
     func columnType(_ schema: Schema, isKey: Bool) -> (sql: String, kind: SQLColumn.Kind)? {
         func pick(_ postgres: String, _ mariaDB: String, _ sqlite: String) -> String {
             product == .postgres ? postgres : product == .mariaDB ? mariaDB : sqlite
@@ -36,10 +36,8 @@ struct ValueEncoder {
         case .date: return (pick("DATE", "DATE", "NUMERIC"), product == .sqlite ? number : .date)
         case .time: return (pick("TIME", "TIME(3)", "NUMERIC"), product == .sqlite ? number : .time)
         case .timestamp:
-            return (
-                pick("TIMESTAMP", "DATETIME(3)", "NUMERIC"),
-                product == .sqlite ? number : .timestamp
-            )
+            return product == .sqlite
+                ? ("NUMERIC", number) : (pick("TIMESTAMP", "DATETIME(3)", ""), .timestamp)
         case nil: break
         }
         switch schema.kind {
@@ -66,7 +64,7 @@ struct ValueEncoder {
         }
     }
 
-    /// Returns the parameter for a column of the given kind, or nil if the value cannot be stored in it.
+    /// Converts a value to a statement parameter. Returns nil if a column of the given kind cannot store the value.
     ///
     /// - Parameter typeName: the name of the column's type, which matters only for PostgreSQL.
     func parameter(_ value: Value, schema: Schema, kind: SQLColumn.Kind, typeName: String)
@@ -94,11 +92,11 @@ struct ValueEncoder {
             return product != .postgres || kind == .bytes || kind == .text ? .bytes(bytes) : nil
         case .decimal(let number): return .text(number.plainText)
         case .date(let days):
-            return temporal(SQLDateTime(days: Int64(days)), natural: .date, kind: kind)
+            return temporal(SQLDateTime(days: Int64(days)), valueKind: .date, kind: kind)
         case .time(let time):
-            return temporal(SQLDateTime(milliseconds: Int64(time)), natural: .time, kind: kind)
+            return temporal(SQLDateTime(milliseconds: Int64(time)), valueKind: .time, kind: kind)
         case .timestamp(let time):
-            return temporal(SQLDateTime(milliseconds: time), natural: .timestamp, kind: kind)
+            return temporal(SQLDateTime(milliseconds: time), valueKind: .timestamp, kind: kind)
         case .array(let elements): return schema.valueSchema.flatMap { array(elements, schema: $0) }
         case .struct(let contents):
             guard schema.name == Self.variableScaleDecimal,
@@ -139,7 +137,7 @@ struct ValueEncoder {
         }
     }
 
-    /// Returns the text of a value that PostgreSQL would misread in Debezium's representation.
+    /// Converts Debezium's intervals, bit strings and infinite timestamps to PostgreSQL's text format.
     private static func postgresText(_ value: Value, name: String, schema: Schema, typeName: String)
         -> String?
     {
@@ -164,15 +162,15 @@ struct ValueEncoder {
         return value.integer.flatMap { infinities[$0] }
     }
 
-    /// A numeric column receives milliseconds, as from SQLite's JDBC driver.
-    private func temporal(_ time: SQLDateTime, natural: SQLColumn.Kind, kind: SQLColumn.Kind)
+    /// Encodes a date, time or timestamp. A numeric column receives milliseconds, as SQLite's JDBC driver writes.
+    private func temporal(_ time: SQLDateTime, valueKind: SQLColumn.Kind, kind: SQLColumn.Kind)
         -> SQLValue
     {
         switch kind {
         case .int64, .decimal: return .integer(time.epochMilliseconds)
         default:
-            let local = natural == .timestamp ? database.local(time, for: kind) : time
-            return text(local, kind: natural)
+            let local = valueKind == .timestamp ? database.local(time, for: kind) : time
+            return text(local, kind: valueKind)
         }
     }
 
@@ -181,7 +179,8 @@ struct ValueEncoder {
         return .text(time.sqlText(hasDate: kind != .time, hasTime: kind != .date))
     }
 
-    /// Debezium's numbers are local times, so no time zone applies. Only MariaDB cannot parse its zoned timestamps.
+    /// Decodes Debezium's numeric dates and times, which are local times. For MariaDB, this method also parses zoned
+    /// timestamps, because that server does not accept their ISO 8601 format.
     private func debeziumTime(_ value: Value, schema: Schema) -> SQLDateTime? {
         if product == .mariaDB, schema.name == "io.debezium.time.ZonedTimestamp" {
             return value.string.flatMap { SQLDateTime(timestamp: Array($0.utf8)[...]) }

@@ -1,7 +1,7 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The table, the columns and the statements for the records of one shape.
+/// A builder of the SQL statements that write all records with the same `RecordShape` to one table.
 final class WritePlan {
     enum Operation { case insert, upsert, update, delete, truncate }
 
@@ -15,12 +15,12 @@ final class WritePlan {
 
     /// SQLite's limit on the parameters of a statement, which is the lowest of the three databases.
     private static let parametersMax = 32_766
-    /// A delete with a composite key is a chain of conditions, whose length the databases limit.
+    /// The maximum number of rows in a DELETE by composite key. Databases limit the length of a chain of OR conditions.
     private static let conditionsMax = 200
 
     let table: SQLTable
     let operation: Operation
-    /// The number of columns that form the key. They come first.
+    /// The number of primary key columns. The key columns precede the other columns.
     let keyCount: Int
     /// The number of rows that fit in one statement.
     let rowsMax: Int
@@ -29,7 +29,7 @@ final class WritePlan {
     private let names: [String]
     private let encoder: ValueEncoder
     private let usesDefaults: Bool
-    /// The values that stand for an unchanged value, in a field of text, bytes or an array.
+    /// The forms of Debezium's placeholder for an unchanged value in string, bytes and array fields.
     private let placeholders: [Value]
     /// The clause that lets an INSERT set an identity column, as Debezium's sink does.
     private let overriding: String
@@ -74,7 +74,7 @@ final class WritePlan {
         overriding =
             settings.debezium != nil && settings.database.product == .postgres
             ? " OVERRIDING SYSTEM VALUE" : ""
-        fieldsSetting = settings.names.fields
+        fieldsSetting = settings.name(of: SinkSettings.valueFields)
     }
 
     /// The PostgreSQL privileges that the statements need.
@@ -87,7 +87,7 @@ final class WritePlan {
         }
     }
 
-    /// Returns the names of columns, for a message.
+    /// Returns the names of the columns at `indexes`, for use in an error message.
     func names(at indexes: [Int]) -> String { indexes.map { names[$0] }.joined(separator: ", ") }
 
     func row(_ record: SinkRecord) throws(ConnectError) -> Row {
@@ -128,7 +128,7 @@ final class WritePlan {
     func statement(_ rows: [[SQLValue]]) -> SQLStatement {
         switch operation {
         case .update: return update(rows[0], except: [])
-        // MariaDB's TRUNCATE would commit the transaction.
+        // The sink uses DELETE, because MariaDB's TRUNCATE would commit the transaction.
         case .truncate: return "DELETE FROM \(sql: table.sql(product))"
         case .delete: return delete(rows)
         case .insert, .upsert:
@@ -144,7 +144,7 @@ final class WritePlan {
         }
     }
 
-    /// Returns an UPDATE of the columns other than those at `unchanged`.
+    /// Returns an UPDATE statement that sets all columns except the columns at the indexes `unchanged`.
     func update(_ row: [SQLValue], except unchanged: [Int]) -> SQLStatement {
         var statement: SQLStatement = "UPDATE \(sql: table.sql(product)) SET "
         let changed = row.indices.dropFirst(keyCount).filter { !unchanged.contains($0) }

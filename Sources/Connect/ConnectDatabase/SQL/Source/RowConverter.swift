@@ -1,18 +1,18 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The conversion of the rows of one result to structs.
+/// A converter from the rows of one query result to Connect structs.
 struct RowConverter {
     let schema: Schema
     private let columns: [TableColumn]
     private let database: DatabaseSettings
-    private let granularity: SourceSettings.Granularity
+    private let granularity: SourceSettings.TimestampGranularity
 
     init(_ columns: [TableColumn], name: String?, settings: SourceSettings) throws(ConnectError) {
         guard Set(columns.map(\.name)).count == columns.count else {
             throw ConnectError(
                 .config, "Two columns of the query have the same name.",
-                remedy: "Rename one with AS.")
+                remedy: "Give each column a distinct name with AS.")
         }
         self.columns = columns
         database = settings.database
@@ -25,13 +25,13 @@ struct RowConverter {
         schema = builder.build()
     }
 
-    /// Converts a row, which must have a value for each column. Further values are ignored.
+    /// Converts a row, which must have a value for each column. Extra values at the end of the row are ignored.
     func convert(_ row: [SQLValue]) throws(ConnectError) -> Struct {
         let values = try schema.fields.map { field throws(ConnectError) -> Value in
             let (value, kind) = (row[field.index], columns[field.index].kind)
             if value == .null { return .null }
             if let converted = convert(value, kind: kind, schema: field.schema) { return converted }
-            // MariaDB's zero date means that there is none.
+            // MariaDB uses the date 0000-00-00 for a missing date.
             if field.schema.isOptional, value.text?.hasPrefix("0000-00-00") == true { return .null }
             throw ConnectError(
                 .failed,
@@ -55,9 +55,7 @@ struct RowConverter {
         case .date: .date
         case .time: .time
         case .decimal(let precision, let scale):
-            decimal(
-                precision: precision, scale: scale, mapping: settings.effectiveNumericMapping
-            )
+            decimal(precision: precision, scale: scale, mapping: settings.effectiveNumericMapping)
         case .timestamp, .zonedTimestamp:
             switch settings[SourceSettings.granularity] {
             case .logical: .timestamp
@@ -86,7 +84,7 @@ struct RowConverter {
 
     private func convert(_ value: SQLValue, kind: SQLColumn.Kind, schema: Schema) -> Value? {
         if kind == .timestamp || kind == .zonedTimestamp {
-            return instant(value, kind: kind).flatMap(represent)
+            return instant(value, kind: kind).flatMap(timestampValue)
         }
         let text = value.text ?? ""
         switch schema.logicalType {
@@ -116,7 +114,7 @@ struct RowConverter {
         }
     }
 
-    /// Returns the instant in a timestamp column.
+    /// Returns the UTC instant of a value in a timestamp column, or nil if the value cannot be parsed.
     func instant(_ value: SQLValue, kind: SQLColumn.Kind) -> SQLDateTime? {
         if case .integer(let milliseconds) = value {
             return SQLDateTime(milliseconds: milliseconds)
@@ -124,7 +122,7 @@ struct RowConverter {
         return parse(value, SQLDateTime.init(timestamp:)).map { database.instant($0, from: kind) }
     }
 
-    /// SQLite's JDBC driver stores dates and times as milliseconds.
+    /// Parses a date or a time. An integer is read as milliseconds, which is how SQLite's JDBC driver stores times.
     private func parse(_ value: SQLValue, _ parser: (ArraySlice<UInt8>) -> SQLDateTime?)
         -> SQLDateTime?
     {
@@ -134,7 +132,7 @@ struct RowConverter {
         return value.text.flatMap { parser(Array($0.utf8)[...]) }
     }
 
-    private func represent(_ instant: SQLDateTime) -> Value? {
+    private func timestampValue(_ instant: SQLDateTime) -> Value? {
         let nanoseconds = instant.epochMicroseconds.flatMap { Int64(exactly: Int128($0) * 1_000) }
         switch granularity {
         case .logical: return .timestamp(instant.epochMilliseconds)

@@ -1,7 +1,7 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// A source that polls tables or a query, with the settings and offsets of the JDBC source connector.
+/// A source connector that polls tables or a query. It uses the settings and offsets of Confluent's JDBC source.
 final class SQLSourceConnector: SourceConnector {
     static let descriptor = PluginDescriptor(
         className: "io.confluent.connect.jdbc.JdbcSourceConnector",
@@ -17,7 +17,7 @@ final class SQLSourceConnector: SourceConnector {
         self.context = context
     }
 
-    /// Only an incrementing column identifies the row after which a task resumes.
+    /// Exactly-once delivery needs an incrementing column, because only then does an offset identify a single row.
     var supportsExactlyOnce: Bool { settings[SourceSettings.mode].usesIncrementing }
 
     func validate() -> [ConfigProblem] { settings.problems + settings.database.validate(context) }
@@ -32,7 +32,8 @@ final class SQLSourceConnector: SourceConnector {
         for case let offset? in offsets.values
         where offset.entries.contains(where: { $0.value.integer == nil }) {
             throw ConnectError(
-                .config, "The members incrementing, timestamp and timestamp_nanos must be integers."
+                .config,
+                "The offset's incrementing, timestamp and timestamp_nanos must be integers."
             )
         }
         return true
@@ -47,8 +48,8 @@ final class SQLSourceConnector: SourceConnector {
     }
 }
 
-/// A task that queries its tables one after another. Each task finds the tables itself and takes those whose names
-/// hash to its number, so a new table does not restart the other tasks.
+/// A source task that queries its tables one after another. Each task lists the database's tables and reads the tables
+/// whose names hash to its task ID, so adding a table does not restart any task.
 final class SQLSourceTask: SourceTask {
     private typealias Keys = SourceSettings
 
@@ -60,7 +61,7 @@ final class SQLSourceTask: SourceTask {
     private let cancellation = SQLCancellation()
     private var connection: (any SQLConnection)?
     private var pollers: [TablePoller] = []
-    private var nextDiscovery = Duration.zero
+    private var nextDiscoveryTime = Duration.zero
 
     init(_ settings: SourceSettings, context: any SourceTaskContext) {
         self.settings = settings
@@ -73,7 +74,7 @@ final class SQLSourceTask: SourceTask {
             try context.interruption.cancelling(cancellation) { try read(into: &records) }
         } catch {
             connection = nil
-            pollers.forEach { $0.abandon() }
+            pollers.forEach { $0.abandonQuery() }
             guard error.isRetriable, !records.isEmpty else { throw error }
             context.log.warn("databaseConnectionLost", ["error": error])
         }
@@ -104,17 +105,17 @@ final class SQLSourceTask: SourceTask {
                 SourceRecord(sourcePartition: poller.partition, sourceOffset: nil, record: record))
             bytes += size
         }
-        if !poller.isRunning { poller.nextQuery = context.uptime + settings[Keys.pollInterval] }
+        if !poller.isRunning { poller.nextQueryTime = context.uptime + settings[Keys.pollInterval] }
     }
 
-    /// Starts the query that has been due for the longest time. If none is due, it waits briefly and returns nil.
+    /// Starts the most overdue query. If no query is due, this method waits briefly and returns nil.
     private func startDueQuery(on connection: any SQLConnection) throws -> TablePoller? {
-        if context.uptime >= nextDiscovery { try discoverTables(on: connection) }
-        let poller = pollers.min { $0.nextQuery < $1.nextQuery }
-        guard let poller, poller.nextQuery <= context.uptime else {
+        if context.uptime >= nextDiscoveryTime { try discoverTables(on: connection) }
+        let poller = pollers.min { $0.nextQueryTime < $1.nextQueryTime }
+        guard let poller, poller.nextQueryTime <= context.uptime else {
             try context.sleep(
                 for: min(
-                    poller.map { $0.nextQuery - context.uptime } ?? Self.pollTimeout,
+                    poller.map { $0.nextQueryTime - context.uptime } ?? Self.pollTimeout,
                     Self.pollTimeout))
             return nil
         }
@@ -139,7 +140,7 @@ final class SQLSourceTask: SourceTask {
             guard !found.isEmpty else {
                 throw ConnectError(
                     .retriable, "No table matches the settings.",
-                    remedy: "Create one, or check table.include.list.")
+                    remedy: "Create the table, or check table.include.list.")
             }
             if let shared = Dictionary(grouping: found, by: \.name).filter({ $0.value.count > 1 })
                 .keys.min()
@@ -147,7 +148,7 @@ final class SQLSourceTask: SourceTask {
                 throw ConnectError(
                     .failed,
                     "Several schemas have a table named '\(shared)', and their rows would share a topic.",
-                    remedy: "Select one with schema.pattern or table.include.list.")
+                    remedy: "Select a single schema with schema.pattern or table.include.list.")
             }
             let taskCount = max(
                 settings.config.properties["tasks.max"].flatMap { UInt32($0.trimmedAsInJava) } ?? 1,
@@ -160,6 +161,6 @@ final class SQLSourceTask: SourceTask {
         pollers = try tables.map {
             try existing[$0] ?? TablePoller($0, settings: settings, context: context)
         }
-        nextDiscovery = context.uptime + settings[Keys.discoveryInterval]
+        nextDiscoveryTime = context.uptime + settings[Keys.discoveryInterval]
     }
 }

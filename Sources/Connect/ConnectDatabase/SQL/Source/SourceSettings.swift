@@ -18,7 +18,7 @@ struct SourceSettings {
         case eagerDouble = "best_fit_eager_double"
     }
 
-    enum Granularity: String, CaseIterable {
+    enum TimestampGranularity: String, CaseIterable {
         case logical = "connect_logical"
         case microseconds = "micros_long"
         case microsecondsText = "micros_string"
@@ -28,7 +28,7 @@ struct SourceSettings {
         case nanosecondsISO = "nanos_iso_datetime_string"
     }
 
-    /// The columns of the tables that match a pattern, written as `PATTERN:[a|b]` or `PATTERN:a`.
+    /// An assignment of columns to the tables that match a pattern, written as `PATTERN:[a|b]` or `PATTERN:a`.
     struct ColumnMapping {
         let tables: NamePatterns
         let columns: [String]
@@ -42,24 +42,28 @@ struct SourceSettings {
         }
     }
 
-    static let mode = ConfigKey<Mode>.choice("mode", "How to find new rows.")
+    static let mode = ConfigKey<Mode>.choice("mode", "How the connector finds new rows.")
     static let incrementingColumn = ConfigKey.string(
         "incrementing.column.name", default: "",
-        "A strictly increasing column. The default is the auto-increment one.")
+        "The strictly increasing column that identifies new rows. The default is the table's auto-increment column."
+    )
     static let timestampColumns = ConfigKey.list(
         "timestamp.column.name", default: [],
-        "The columns whose first value that is not null dates a row.")
+        "The columns that hold a row's modification time. The first column that is not null is used."
+    )
     static let incrementingMapping = mapping(
-        "incrementing.column.mapping", "The incrementing column by table.")
+        "incrementing.column.mapping", "Each table's incrementing column, as PATTERN:COLUMN.")
     static let timestampMapping = mapping(
-        "timestamp.columns.mapping", "The timestamp columns by table.")
+        "timestamp.columns.mapping", "Each table's timestamp columns, as PATTERN:[A|B].")
     static let initialTimestamp = ConfigKey.long(
         "timestamp.initial", default: 0, in: -1...253_402_300_799_999,
-        "The milliseconds at which to start. -1 means now.")
+        "The timestamp at which the first query starts, in milliseconds since 1970. -1 means the current time."
+    )
     static let delay = ConfigKey.long(
         "timestamp.delay.interval.ms", default: 0, in: 0...1 << 40,
-        "The age that a row must reach before it is read.")
-    static let validatesRequired = ConfigKey.boolean(
+        "How old a row's timestamp must be before the row is read. The delay gives transactions time to commit."
+    )
+    static let validatesNotNull = ConfigKey.boolean(
         "validate.non.null", default: true,
         "Whether to reject incrementing and timestamp columns that allow null.")
     static let query = ConfigKey.string("query", default: "", "A query to read instead of tables.")
@@ -86,21 +90,21 @@ struct SourceSettings {
     static let discoveryInterval = ConfigKey.milliseconds(
         "table.poll.interval.ms", default: 60_000, "The time between searches for new tables.")
     static let batchSize = ConfigKey.int(
-        "batch.max.rows", default: 1_000, in: 1...1_000_000, "The rows per poll.")
+        "batch.max.rows", default: 1_000, in: 1...1_000_000, "The maximum number of rows per poll.")
     static let numericMapping = ConfigKey<NumericMapping>.choice(
         "numeric.mapping", default: .decimal,
         "Whether to convert decimal columns to integers or doubles.")
     static let mapsPrecision = ConfigKey.boolean(
         "numeric.precision.mapping", default: false,
-        "True means numeric.mapping=precision_only, unless that is set.")
-    static let granularity = ConfigKey<Granularity>.choice(
+        "Whether numeric.mapping defaults to precision_only.")
+    static let granularity = ConfigKey<TimestampGranularity>.choice(
         "timestamp.granularity", default: .logical, "The representation of timestamps.")
 
     static let definition =
         DatabaseSettings.definition + [
             mode, incrementingColumn, timestampColumns, incrementingMapping, timestampMapping,
             initialTimestamp, delay,
-            validatesRequired, query, querySuffix, namesIncluded, namesExcluded, included, excluded,
+            validatesNotNull, query, querySuffix, namesIncluded, namesExcluded, included, excluded,
             schemaPattern,
             catalogPattern, tableTypes, topicPrefix, pollInterval, discoveryInterval, batchSize,
             numericMapping, mapsPrecision, granularity,
@@ -117,9 +121,9 @@ struct SourceSettings {
     subscript<Parsed>(key: ConfigKey<Parsed>) -> Parsed { config[key] }
 
     var effectiveNumericMapping: NumericMapping {
-        let usesEarlier =
+        let usesDeprecatedSetting =
             self[Self.mapsPrecision] && config.properties[Self.numericMapping.name] == nil
-        return usesEarlier ? .precisionOnly : self[Self.numericMapping]
+        return usesDeprecatedSetting ? .precisionOnly : self[Self.numericMapping]
     }
 
     var problems: [ConfigProblem] {
@@ -129,18 +133,20 @@ struct SourceSettings {
             problems.append(
                 ConfigProblem(
                     Self.query.name,
-                    "A query needs topic.prefix, and cannot be combined with a list of tables."))
+                    "The setting query needs topic.prefix, and cannot be combined with a list of tables."
+                ))
         }
         if self[Self.mode].usesTimestamp, self[Self.timestampColumns].isEmpty,
             self[Self.timestampMapping].isEmpty
         {
             problems.append(
-                ConfigProblem(Self.timestampColumns.name, "This mode needs timestamp.column.name."))
+                ConfigProblem(
+                    Self.timestampColumns.name, "Timestamp modes need timestamp.column.name."))
         }
         return problems
     }
 
-    /// Returns the forms in which a setting or an offset may name a table, from the usual one to the shortest.
+    /// Returns the names by which a setting or an offset may refer to a table. The unqualified name comes last.
     func names(of table: SQLTable) -> [String] {
         let withDatabase =
             database.product == .postgres ? ["\(database.address.database).\(table)"] : []
@@ -157,16 +163,14 @@ struct SourceSettings {
             || names.contains(where: self[Self.included].matches)
     }
 
-    /// Returns the columns that a mapping assigns to a table, if any.
+    /// Returns the columns that a mapping setting assigns to a table, or nil if no pattern matches the table.
     func columns(_ key: ConfigKey<[ColumnMapping]>, of table: SQLTable?) throws -> [String]? {
         let names = table.map(names(of:)) ?? []
         return try self[key].first { try names.contains(where: $0.tables.matches) }?.columns
     }
 
-    private static func mapping(_ name: String, _ documentation: String) -> ConfigKey<
-        [ColumnMapping]
-    > {
-        ConfigKey.list(name, default: [], documentation).map { texts throws(InvalidValue) in
+    private static func mapping(_ name: String, _ help: String) -> ConfigKey<[ColumnMapping]> {
+        ConfigKey.list(name, default: [], help).map { texts throws(InvalidValue) in
             try texts.map(ColumnMapping.init)
         }
     }

@@ -1,33 +1,34 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The repeated query of one table or of the configured query, and its offset.
+/// A poller that repeatedly queries one table, or runs the configured query, and tracks the source offset.
 final class TablePoller {
     private typealias Keys = SourceSettings
 
-    /// The running query.
+    /// The state of a query whose rows are being read.
     private struct Scan {
         let converter: RowConverter
         let incrementingIndex: Int?
-        /// The kind of the timestamp that follows the columns of each row.
+        /// The type of the extra timestamp column that the query appends to each row in the timestamp modes.
         let timestampKind: SQLColumn.Kind?
-        /// The timestamp of the last row. Without an incrementing column, more rows may follow that share it.
-        var openTimestamp: SQLDateTime?
+        /// The last row's timestamp. The offset excludes this timestamp while more rows with the same value may follow.
+        var pendingTimestamp: SQLDateTime?
     }
 
     /// The table, or nil for the configured query.
     let table: SQLTable?
     let partition: SourcePartition
-    var nextQuery = Duration.zero
+    var nextQueryTime = Duration.zero
 
     private let settings: SourceSettings
     private let topic: String
     private var incrementing: Int64?
     private var timestamp: SQLDateTime?
-    private var reported: SourceOffset = [:]
+    private var lastOffset: SourceOffset = [:]
     private var scan: Scan?
 
-    /// Creates a poller at the stored offset. Releases of the JDBC connector differ in how they name a table.
+    /// Creates a poller that resumes at the stored offset. It looks up the source partition under several table names,
+    /// because releases of Confluent's JDBC source qualify the name differently.
     init(_ table: SQLTable?, settings: SourceSettings, context: any SourceTaskContext) throws {
         self.table = table
         self.settings = settings
@@ -53,18 +54,18 @@ final class TablePoller {
 
     var isRunning: Bool { scan != nil }
 
-    /// Returns the position after the rows that `next` has returned, or nil if it has not changed since the last call.
+    /// Returns the offset after the rows that `next` has returned, or nil if the previous call returned that offset.
     func takeOffset() -> SourceOffset? {
         var offset: SourceOffset = [:]
         offset["incrementing"] = incrementing.map { .int64($0) }
         offset["timestamp"] = timestamp.map { .int64($0.epochMilliseconds) }
         offset["timestamp_nanos"] = timestamp.map { .int64($0.microseconds % 1_000_000 * 1_000) }
-        defer { reported = offset }
-        return offset == reported ? nil : offset
+        defer { lastOffset = offset }
+        return offset == lastOffset ? nil : offset
     }
 
-    /// Forgets the running query after its connection has failed.
-    func abandon() { scan = nil }
+    /// Discards the running query after its connection has failed.
+    func abandonQuery() { scan = nil }
 
     func start(on connection: any SQLConnection) throws {
         var query = settings[Keys.query]
@@ -100,26 +101,26 @@ final class TablePoller {
     func next(on connection: any SQLConnection) throws -> (record: ConnectRecord, size: Int)? {
         guard let current = scan else { return nil }
         guard let row = try connection.nextRow() else {
-            timestamp = current.openTimestamp ?? timestamp
+            timestamp = current.pendingTimestamp ?? timestamp
             scan = nil
             return nil
         }
         let value = try current.converter.convert(row)
         if let index = current.incrementingIndex {
             guard let number = row[index].integer else {
-                throw invalid("has an incrementing value that is not an integer")
+                throw trackingColumnError("has an incrementing value that is not an integer")
             }
             incrementing = number
         }
         if let kind = current.timestampKind {
             guard let time = row.last.flatMap({ current.converter.instant($0, kind: kind) }) else {
-                throw invalid("has a timestamp that cannot be read")
+                throw trackingColumnError("has a timestamp that cannot be read")
             }
             if current.incrementingIndex != nil {
                 timestamp = time
-            } else if time != current.openTimestamp {
-                timestamp = current.openTimestamp ?? timestamp
-                scan?.openTimestamp = time
+            } else if time != current.pendingTimestamp {
+                timestamp = current.pendingTimestamp ?? timestamp
+                scan?.pendingTimestamp = time
             }
         }
         return (
@@ -188,10 +189,10 @@ final class TablePoller {
             try settings.columns(Keys.incrementingMapping, of: table)?.first
             ?? settings[Keys.incrementingColumn]
         guard let name = name.isEmpty ? columns.first(where: \.isAutoIncrement)?.name : name else {
-            throw invalid("has no auto-increment column")
+            throw trackingColumnError("has no auto-increment column")
         }
         let column = try column(name, in: columns)
-        try requireValue(in: [column])
+        try requireNotNull([column])
         return column
     }
 
@@ -199,29 +200,32 @@ final class TablePoller {
         let names =
             try settings.columns(Keys.timestampMapping, of: table)
             ?? settings[Keys.timestampColumns]
-        guard !names.isEmpty else { throw invalid("has no entry in timestamp.columns.mapping") }
+        guard !names.isEmpty else {
+            throw trackingColumnError("has no entry in timestamp.columns.mapping")
+        }
         let dates = try names.map { try column($0, in: columns) }
-        try requireValue(in: dates)
+        try requireNotNull(dates)
         return dates
     }
 
     private func column(_ name: String, in columns: [TableColumn]) throws -> TableColumn {
         guard let index = columns.index(named: name) else {
-            throw invalid("has no column '\(name)'")
+            throw trackingColumnError("has no column '\(name)'")
         }
         return columns[index]
     }
 
-    private func requireValue(in columns: [TableColumn]) throws {
-        guard table != nil, settings[Keys.validatesRequired], !columns.contains(where: \.isRequired)
+    private func requireNotNull(_ columns: [TableColumn]) throws {
+        guard table != nil, settings[Keys.validatesNotNull], !columns.contains(where: \.isRequired)
         else { return }
         throw ConnectError(
             .failed,
-            "The column '\(columns[0].name)' of \(table?.description ?? "") allows null, which hides rows.",
-            remedy: "Make it NOT NULL, or set validate.non.null=false.")
+            "The column '\(columns[0].name)' of \(table?.description ?? "") allows NULL.",
+            remedy:
+                "Make the column NOT NULL, or set validate.non.null=false to skip rows with NULL.")
     }
 
-    private func invalid(_ problem: String) -> ConnectError {
+    private func trackingColumnError(_ problem: String) -> ConnectError {
         ConnectError(
             .failed, "The \(table.map { "table \($0)" } ?? "query") \(problem).",
             remedy:
