@@ -65,9 +65,9 @@ public struct ShareAcquisition: Sendable {
     private(set) var capacity: Int64 = 0
     /// The number of records in the current log batch.
     private(set) var batchCount: Int64 = 0
-    /// True if the acquired records are suspected poison records, whose delivery failed repeatedly. Such records are
-    /// never acquired together with other records.
-    private(set) var hasSuspects = false
+    /// The end of the first delivery that contained the acquired records, if they are suspected poison records, whose
+    /// delivery failed repeatedly. Such records are never acquired together with other records.
+    private var suspectsEnd: Offset?
     private var isClosed = false
 
     init(_ params: ShareAcquireParams, from position: Offset, until deadline: Instant) {
@@ -82,6 +82,7 @@ public struct ShareAcquisition: Sendable {
     public var isFull: Bool { isClosed || count >= recordsMax }
     /// True if more records may be acquired from the current log batch.
     var hasCapacity: Bool { !isClosed && capacity > 0 }
+    var hasSuspects: Bool { suspectsEnd != nil }
 
     /// Starts acquiring from the next log batch.
     mutating func beginBatch(of records: Int64) {
@@ -89,9 +90,9 @@ public struct ShareAcquisition: Sendable {
         capacity = isStrict ? recordsMax - count : .max
     }
 
-    /// Finishes acquiring from the current log batch. If suspected poison records were acquired, no further batches are
-    /// added, so that those records are delivered separately.
-    mutating func endBatch() { if hasSuspects { close() } }
+    /// Finishes acquiring from the current log batch. If suspected poison records were acquired, only batches of the
+    /// same first delivery may follow.
+    mutating func endBatch() { if let suspectsEnd, position >= suspectsEnd { close() } }
 
     /// Returns how many more suspected poison records (records whose delivery failed repeatedly) this fetch may
     /// acquire.
@@ -99,8 +100,8 @@ public struct ShareAcquisition: Sendable {
         count == 0 || hasSuspects ? max(quota - count, 0) : 0
     }
 
-    mutating func add(_ range: Range<Offset>, _ deliveryCount: Int16, areSuspect: Bool = false) {
-        hasSuspects = hasSuspects || areSuspect
+    mutating func add(_ range: Range<Offset>, _ deliveryCount: Int16, suspectsEnd: Offset? = nil) {
+        self.suspectsEnd = self.suspectsEnd ?? suspectsEnd
         let length = range.upperBound - range.lowerBound
         count += length
         capacity -= length

@@ -73,8 +73,8 @@ extension SharePartition {
 
     /// Acquires part of an available in-flight batch, throttling redelivery to isolate poison records. A record that
     /// crashes its consumer also fails the records delivered with it, and all of them would reach the delivery limit.
-    /// From `poisonDeliveryThreshold` on, a member therefore gets at most half of the log batch, then a quarter, and so
-    /// on. On its last attempt, each record is delivered alone.
+    /// From `poisonDeliveryThreshold` on, a member therefore gets at most half as many records as the first delivery or
+    /// the log batch had, then a quarter, and so on. On its last attempt, each record is delivered alone.
     private mutating func acquire(
         _ part: Range<Offset>, of run: InFlightBatch, for acquisition: inout ShareAcquisition
     ) {
@@ -82,9 +82,13 @@ extension SharePartition {
         let isLast =
             settings.deliveryCountLimit > 2 && run.deliveryCount >= settings.deliveryCountLimit - 1
         let isSuspect = isLast || run.deliveryCount >= settings.poisonDeliveryThreshold
+        var suspectsEnd: Offset?
         if isSuspect {
+            let first = firstDelivery(of: part)
+            suspectsEnd = first.upperBound
+            let size = max(first.upperBound - first.lowerBound, acquisition.batchCount)
             let halvings = Int(run.deliveryCount) - settings.poisonDeliveryThreshold + 1
-            let quota = isLast ? 1 : max(1, acquisition.batchCount >> halvings)
+            let quota = isLast ? 1 : max(1, size >> halvings)
             count = min(count, acquisition.capacityForSuspects(atMost: quota))
         }
         guard count > 0, isSuspect || !acquisition.hasSuspects else { return acquisition.close() }
@@ -95,7 +99,7 @@ extension SharePartition {
             run.state = .acquired(lock)
             run.deliveryCount = deliveryCount
         }
-        acquisition.add(range, deliveryCount, areSuspect: isSuspect)
+        acquisition.add(range, deliveryCount, suspectsEnd: suspectsEnd)
         if isLast { acquisition.close() }
     }
 
@@ -118,6 +122,25 @@ extension SharePartition {
                 state: .acquired(acquisition.lock)))
         endOffset = end
         acquisition.add(range.lowerBound..<end, 1)
+        recordFirstDelivery(acquisition.acquired[acquisition.acquired.count - 1].first..<end)
+    }
+
+    /// Returns the range in which the first record of `part` was first acquired. Returns `part` if an earlier leader
+    /// delivered that record.
+    private func firstDelivery(of part: Range<Offset>) -> Range<Offset> {
+        let index = firstDeliveries.firstIndexAfter { $0.upperBound > part.lowerBound }
+        return firstDeliveries[index...].first.flatMap { $0.contains(part.lowerBound) ? $0 : nil }
+            ?? part
+    }
+
+    /// Adds a range to `firstDeliveries`. Removes the ranges that it replaces, and the ranges that are finished.
+    private mutating func recordFirstDelivery(_ range: Range<Offset>) {
+        while let last = firstDeliveries.last, last.upperBound > range.lowerBound {
+            firstDeliveries.removeLast()
+        }
+        let start = startOffset
+        firstDeliveries.removeFirst(firstDeliveries.firstIndexAfter { $0.upperBound > start })
+        firstDeliveries.append(range)
     }
 
     /// Archives the available records in `range`, because they are no longer in the log or must not be delivered.

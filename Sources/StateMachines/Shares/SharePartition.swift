@@ -36,6 +36,8 @@ public struct SharePartition: Sendable {
     var inFlightBatches = InFlightBatches()
     /// A search hint: no record below this offset is available.
     var searchFrom: Offset
+    /// The ranges in which the in-flight records were first acquired, in offset order. They are not persisted.
+    var firstDeliveries: [Range<Offset>] = []
 
     /// The acknowledgement requests that wait for the next state write.
     var nextWriteWaiters: [RequestTicket] = []

@@ -131,6 +131,32 @@ struct ShareAcquisitionTests {
         #expect(fixture.inFlightRange == 2...8, "the delivery count limit is reached")
     }
 
+    @Test
+    func
+        `failing records from several log batches are redelivered in halves of their first delivery`()
+    {
+        let fixture = SharePartitionFixture(log: [1, 3, 10, 16]) { $0.deliveryCountLimit = 6 }
+        for delivery in 1...3 {
+            #expect(fixture.fetch("a") == ["0-15×\(delivery)"])
+            fixture.advanceTime(.seconds(30))
+        }
+        #expect(fixture.failOver().fetch("a") == ["0-0×4"], "a new leader halves the log batch")
+        fixture.append(4)
+        let fetches = (1...3).map { _ in fixture.fetch("a") }
+        #expect(fetches == [["0-7×4"], ["8-15×4"], ["16-19×1"]])
+        fixture.advanceTime(.seconds(30))
+        #expect(fixture.fetch("a") == ["0-3×5"])
+    }
+
+    @Test func `a share partition forgets the first deliveries of finished records`() {
+        let fixture = SharePartitionFixture(log: [2, 4, 6])
+        for first in [0, 2, 4] as [Int64] {
+            fixture.fetch("a", 2)
+            fixture.acknowledge("a", first, first + 1, .accept)
+        }
+        #expect(fixture.partition.firstDeliveries == [4..<6])
+    }
+
     @Test func `a share fetch does not mix repeatedly redelivered records with other records`() {
         let fixture = SharePartitionFixture(log: [4, 8]) { $0.deliveryCountLimit = 4 }
         fixture.fetch("a", 4)
