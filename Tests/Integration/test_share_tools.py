@@ -7,6 +7,8 @@ import threading
 import time
 import unittest
 
+from confluent_kafka import Producer
+
 from cluster import BINARY, Cluster, run
 
 LIMIT = 60
@@ -282,6 +284,21 @@ class ShareTools(unittest.TestCase):
         self.assertEqual(printed.stdout.split()[-1], "0")
 
     # Groups
+
+    def test_an_empty_partition_has_no_start_offset_until_it_has_a_record_or_the_offset_is_reset(self):
+        topic = self.topic(partitions=3)
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+
+        def write(partition):
+            producer.produce(topic, b"value", partition=partition)
+            self.assertEqual(producer.flush(60), 0)
+
+        write(0)
+        self.read(topic, 1)
+        self.assertEqual([self.start_offsets(topic)[topic, n] for n in range(3)], [("1", "0"), ("-", "-"), ("-", "-")])
+        write(1)
+        self.groups("--reset-offsets", "--group", topic, "--topic", f"{topic}:2", "--to-offset", "0", "--execute")
+        self.assertEqual([self.start_offsets(topic)[topic, n] for n in (1, 2)], [("0", "1"), ("0", "0")])
 
     def test_share_groups_tool_lists_resets_and_deletes_groups(self):
         topic = self.topic(20)

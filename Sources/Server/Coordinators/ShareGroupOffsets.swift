@@ -37,6 +37,8 @@ extension CoordinatorManager {
         sharePersister.send(request) { [unowned self] response in
             var found: [PartitionKey: ShareGroupOffset] = [:]
             var completedCounts: [PartitionKey: Int64] = [:]
+            // The partitions whose log was empty when the group began, and whose state has not changed since.
+            var untouched: Set<PartitionKey> = []
             for topic in response.results {
                 for state in topic.partitions {
                     let key = PartitionKey(TopicID(topic.topicID), state.partition)
@@ -44,6 +46,10 @@ extension CoordinatorManager {
                     guard state.errorCode == .none else { continue }
                     found[key]?.startOffset = state.startOffset
                     found[key]?.leaderEpoch = state.leaderEpoch
+                    if state.startOffset == 0, state.deliveryCompleteCount < 0 {
+                        untouched.insert(key)
+                        completedCounts[key] = 0
+                    }
                     guard state.startOffset >= 0, state.deliveryCompleteCount >= 0 else { continue }
                     // Delivery of some records after the start offset is already complete. They do not count as lag.
                     let (sum, didOverflow) = state.startOffset.addingReportingOverflow(
@@ -54,7 +60,10 @@ extension CoordinatorManager {
             let begun = partitions.filter { completedCounts[$0] != nil }
             self.endOffsets.fetchEndOffsets(begun) { ends in
                 for (key, end) in ends {
-                    if end.error == .none {
+                    if end.error == .none, end.offset == .zero, untouched.contains(key) {
+                        // Like Kafka, report no offset for a partition that never had a record.
+                        found[key] = ShareGroupOffset()
+                    } else if end.error == .none {
                         found[key]?.lag = max(0, end.offset.rawValue - (completedCounts[key] ?? 0))
                     } else {
                         found[key] = ShareGroupOffset(error: end.error)

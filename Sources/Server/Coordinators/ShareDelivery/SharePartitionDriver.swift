@@ -112,12 +112,15 @@ final class SharePartitionDriver {
             return loadFailed(.offsetNotAvailable)
         }
         // Persist the start offset before any delivery, so that the next leader cannot choose a later one.
-        store(ShareState(stateEpoch: state.stateEpoch, startOffset: start, batches: []))
+        let initial = ShareState(stateEpoch: state.stateEpoch, startOffset: start, batches: [])
+        // A count of -1 distinguishes the start of an empty log from an offset that an operator has set.
+        let count: Int64 = partition.log.logEndOffset == .zero ? -1 : 0
+        store(initial, as: .init(startOffset: start, finishedCount: count, batches: []))
     }
 
     /// Persists the share partition's initial state and then starts delivery from it.
-    private func store(_ initial: ShareState) {
-        write(initial.asFullWrite, initial.stateEpoch) { driver, error in
+    private func store(_ initial: ShareState, as update: SharePartitionStateUpdate? = nil) {
+        write(update ?? initial.asFullWrite, initial.stateEpoch) { driver, error in
             if error == .none { driver.begin(with: initial) } else { driver.loadFailed(error) }
         }
     }
