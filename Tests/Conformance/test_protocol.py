@@ -778,6 +778,13 @@ class Protocol(unittest.TestCase):
         self.assertEqual(
             brokers(controllers, endpoint_type=2), {(n, self.cluster.controller_port(n), False) for n in ports}
         )
+        mismatch = self.call(
+            connection, admin.DescribeClusterRequest(endpoint_type=2), admin.DescribeClusterResponse, 2
+        )
+        self.assertEqual(
+            mismatch.error_message,
+            "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER",
+        )
         self.down(3)
         self.eventually(lambda: brokers(connection) == {(n, ports[n], False) for n in (1, 2)})
         self.assertEqual(brokers(connection, include_fenced_brokers=True), {(n, ports[n], n == 3) for n in ports})

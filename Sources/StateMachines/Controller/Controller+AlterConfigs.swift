@@ -337,8 +337,8 @@ extension Controller {
         if value == nil, state?.moves.isEmpty != false, state?.throttle == nil { return }
         throw ControllerError(
             .invalidConfig,
-            "Only the controller writes \(BalancerState.key). To stop the balancer's moves, repeat "
-                + "the command that started them with --cancel, or set balancer.enable=false.")
+            "Only the controller writes \(BalancerState.key). To stop the balancer's moves, cancel "
+                + "the operation that started them, or set balancer.enable=false.")
     }
 
     /// Clears the ELR when `min.insync.replicas` changes, because its members may not qualify under the new value

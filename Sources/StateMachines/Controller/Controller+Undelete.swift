@@ -89,14 +89,14 @@ extension Controller {
             return ControllerError(
                 .topicAlreadyExists,
                 "A topic with the requested name already exists. A client may have created it "
-                    + "automatically. Undelete the topic under another name with --as.")
+                    + "automatically. Undelete the topic under another name.")
         }
         var names = TopicNameCollisionIndex()
         guard names.collision(of: name, in: image) != nil else { return nil }
         return ControllerError(
             .invalidTopicException,
             "The requested name collides with an existing topic, because '.' and '_' are the same "
-                + "in metric names. Undelete the topic under another name with --as.")
+                + "in metric names. Undelete the topic under another name.")
     }
 
     /// Returns the message that explains why `partitions` cannot be restored, and what the user can do.
@@ -114,7 +114,7 @@ extension Controller {
             : "Start the brokers that may have a complete copy (\(list(holders.sorted()))), and try again."
         return "Topic '\(topic.name)' was not undeleted, because no running broker has a complete "
             + "copy of these partitions: \(list(partitions)). \(remedy) To restore the records that "
-            + "the running brokers have, add --allow-data-loss."
+            + "the running brokers have, allow data loss."
     }
 
     /// Creates the restored topic, or fails the attempt, once all active replicas have reported. Returns nil and

@@ -28,10 +28,11 @@ enum DescribeClusterHandler {
             response.errorMessage = "Endpoint type \(request.endpointType) is not supported."
         } else if request.endpointType != supportedType {
             response.errorCode = .mismatchedEndpointType
+            // Clients pass this message on, so it has Kafka's wording.
+            let (actual, wanted) =
+                supportedType == brokersType ? ("BROKER", "CONTROLLER") : ("CONTROLLER", "BROKER")
             response.errorMessage =
-                supportedType == brokersType
-                ? "The request was sent to a broker listener. Use --bootstrap-server."
-                : "The request was sent to a controller listener. Use --bootstrap-controller."
+                "The request was sent to an endpoint of type \(actual), but we wanted an endpoint of type \(wanted)"
         } else {
             fill(&response, request, scope)
         }

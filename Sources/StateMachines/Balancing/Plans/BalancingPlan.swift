@@ -101,8 +101,7 @@ public struct BalancingObstacle: Equatable, Sendable, CustomStringConvertible {
         return switch cause {
         case .tooFewBrokers(let needed, let available):
             "Partition \(subject) needs \(needed) brokers, but only \(available) can hold its "
-                + "replicas. Add a broker, or choose a lower replication factor with topics --alter "
-                + "--replication-factor."
+                + "replicas. Add a broker, or choose a lower replication factor."
         case .noDiskSpace:
             "No broker has enough free disk space for partition \(subject). Add disks or brokers."
         case .belowMinInSyncReplicas(let factor, let minimum):
@@ -113,8 +112,8 @@ public struct BalancingObstacle: Equatable, Sendable, CustomStringConvertible {
         case .onlyReplicaOffline(let broker):
             "The only replica of partition \(subject) is offline on broker \(broker.rawValue). Start "
                 + "that broker, so that the replica can be copied. If its data is lost, delete the topic, or "
-                + "recreate the partition empty: assign it to a running broker with reassign-partitions, then "
-                + "run leader-election --election-type unclean."
+                + "recreate the partition empty: reassign it to a running broker, then "
+                + "request an unclean leader election."
         case .brokerOffline(let broker):
             "Broker \(broker.rawValue) is offline, and the placement of partition \(subject) "
                 + "depends on it. Start the broker, or decommission it if it will not return."

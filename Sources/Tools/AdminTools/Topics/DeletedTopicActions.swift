@@ -40,9 +40,21 @@ enum DeletedTopicActions {
         // A repeated command waits for the undeletion that an interrupted command has started.
         let topic = topics.first(where: \.isRestoring) ?? topics[0]
         let newName = arguments.identifier("as")
-        try await mapClientError { () async throws(ClientError) in
+        do {
             try await admin.undeleteTopic(
                 id: topic.id, as: newName, allowsDataLoss: arguments.has("allow-data-loss"))
+        } catch {
+            // The controller's messages name no flags, because other clients show the messages too.
+            let hint =
+                switch error {
+                case .rejected(.topicAlreadyExists, _), .rejected(.invalidTopicException, _):
+                    " To choose the name, use --as."
+                case .rejected(.policyViolation, let message?)
+                where message.hasSuffix("allow data loss."):
+                    " To do that, add --allow-data-loss."
+                default: ""
+                }
+            throw .failed(error.description + hint)
         }
         let suffix = newName.flatMap { $0 == topic.name ? nil : " as \($0)" } ?? ""
         host.output.line("Undeleted topic \(topic.name)\(suffix).")
