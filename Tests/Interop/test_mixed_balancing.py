@@ -25,6 +25,9 @@ class MixedBalancing(InteropTest):
             "the Kafka broker to lead",
             lambda: [(partition.leader, partition.replicas) for _, partition in cluster.partitions()] == [(2, [2])] * 3,
         )
+        # The tool may connect to the Kafka broker first, which would reject the request. Repeating covers that choice.
+        for _ in range(8):
+            cluster.tool("cluster", "drain", "--id", "1")
         self.assertTrue(json.loads(cluster.tool("cluster", "balancer-status", "--json").stdout)["hasSizes"])
 
         (controller,) = cluster.controllers

@@ -108,8 +108,11 @@ extension Admin {
     }
 
     /// Changes individual configuration values of a resource atomically (KIP-339).
+    ///
+    /// - Parameter forwarder: The broker that forwards the change to the controller. By default, any broker does.
     public func alterConfigs(
-        of resource: ConfigResource, _ changes: [ConfigChange], validateOnly: Bool = false
+        of resource: ConfigResource, _ changes: [ConfigChange], validateOnly: Bool = false,
+        through forwarder: BrokerID? = nil
     ) async throws(ClientError) {
         var entry = IncrementalAlterConfigsRequest.AlterConfigsResource()
         entry.resourceType = resource.kind.rawValue
@@ -131,6 +134,7 @@ extension Admin {
         var request = IncrementalAlterConfigsRequest()
         request.resources = [entry]
         request.validateOnly = validateOnly
+        if let forwarder { return try await alterConfigs(request, at: .node(forwarder)) }
         // A broker owns its log levels, and validates its own configs before it forwards them. Replication throttles go
         // to the controller, so that a reassignment can set them for a broker that is down.
         let throttles = [

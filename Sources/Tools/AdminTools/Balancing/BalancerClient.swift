@@ -100,11 +100,13 @@ struct BalancerClient {
         return snapshot.thresholdPercent == nil ? nil : snapshot
     }
 
-    /// Changes the cluster-wide configs atomically.
+    /// Changes the cluster-wide configs atomically. A Martlet broker forwards the change if there is such a broker,
+    /// because a Kafka broker rejects APPEND and SUBTRACT for configs that it does not know.
     func write(_ changes: [ConfigChange]) async throws(ToolFailure) {
         guard !changes.isEmpty else { return }
         try await mapClientError { () async throws(ClientError) in
-            try await admin.alterConfigs(of: ConfigResource(.broker, ""), changes)
+            try await admin.alterConfigs(
+                of: ConfigResource(.broker, ""), changes, through: readers.first)
         }
     }
 
@@ -119,7 +121,7 @@ struct BalancerClient {
         do {
             try await admin.alterConfigs(
                 of: ConfigResource(.broker, ""), [.subtract(BalancerRequests.Key.drain, "-1")],
-                validateOnly: true)
+                validateOnly: true, through: readers.first)
             return true
         } catch .rejected(.invalidConfig, _) {
             return false
