@@ -264,11 +264,14 @@ class MixedCluster(Cluster):
         wait_until("full ISRs and preferred leaders", is_in_sync)
         wait_until("all voters to catch up", self.voters_have_caught_up)
 
-    def assert_kafka_read_all_records(self):
-        """Kafka keeps running after some errors in loading metadata or coordinator state, and only logs them."""
+    def assert_kafka_read_all_records(self, ignoring=None):
+        """Kafka keeps running after some errors in loading metadata or coordinator state, and only logs them.
+
+        Lines that contain the text `ignoring` are expected.
+        """
         for node in self.nodes.values():
             with open(node.log, errors="replace") as log:
-                errors = [line for line in log if LOADING_ERROR.search(line)]
+                errors = [line for line in log if LOADING_ERROR.search(line) and not (ignoring and ignoring in line)]
             assert not errors, f"Kafka logged on node {node.number}:\n{''.join(errors[:5])}"
 
     def voters_have_caught_up(self):

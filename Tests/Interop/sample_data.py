@@ -29,6 +29,7 @@ class SingleNode(MixedCluster):
                 "log.cleaner.backoff.ms": 200,
                 # Martlet compacts only the segments below the checkpointed recovery point.
                 "log.flush.offset.checkpoint.interval.ms": 1000,
+                "log.flush.start.offset.checkpoint.interval.ms": 1000,
                 **properties,
             },
         )

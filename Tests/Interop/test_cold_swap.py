@@ -1,5 +1,6 @@
 """Stops a node, starts the other implementation on its log directories, and compares all state. Then swaps back."""
 
+import pathlib
 import re
 
 from confluent_kafka import KafkaError
@@ -41,6 +42,8 @@ class ColdSwap(InteropTest):
             data = SampleData(self.cluster, name)
             before = self.state(data)
             self.assertIn("Ongoing", str(before[f"transactions describe --transactional-id {data.transactions}"]))
+            if node.implementation == KAFKA and stop is MixedNode.kill:
+                self.wait_for_start_offset_checkpoint(data.records)
             stop(node)
             node.restart_as(other(node.implementation))
             self.cluster.wait_in_sync()
@@ -48,6 +51,11 @@ class ColdSwap(InteropTest):
             self.check_that_producers_continue(data)
             self.check_login_and_acls(data)
         self.cluster.assert_kafka_read_all_records()
+
+    def wait_for_start_offset_checkpoint(self, topic):
+        """A killed Kafka broker forgets DeleteRecords until its first checkpoint, 30 s after it has started."""
+        files = [pathlib.Path(directory, "log-start-offset-checkpoint") for directory in self.cluster.node.log_dirs]
+        wait_until("the checkpoint", lambda: any(file.exists() and topic in file.read_text() for file in files))
 
     def state(self, data):
         """Reads the state with Kafka's tools, whichever implementation runs."""
