@@ -253,6 +253,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         executable("ConnectScenarios", uses: "MartletConnect", for: .buildTime),
         tests("ConnectCoreTests", uses: "Simulation"),
         tests("ConnectDatabaseTests"),
+        tests("ConnectFilesTests"),
         tests("ConnectFormatsTests"),
         tests("ConnectMirrorTests"),
     ],

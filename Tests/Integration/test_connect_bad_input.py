@@ -74,7 +74,7 @@ class BadInput(SinkTestCase):
         ]
         self.assertEqual(self.worker.request("PATCH", "/connectors/stopped/offsets", {"offsets": offsets})[0], 400)
 
-    def test_a_source_record_with_an_invalid_topic_fails_the_task_or_is_skipped(self):
+    def test_a_source_record_with_an_invalid_topic_fails_the_task_unless_errors_are_tolerated(self):
         append(f"{self.directory}/routed", ["line"])
         config = self.source("routed", **transforms(("RegexRouter", {"regex": ".*", "replacement": "a b"})))
         self.create("strict", config)
@@ -112,7 +112,7 @@ class BadInput(SinkTestCase):
         self.produce("match-2", ["two"])
         eventually(lambda: lines_of(output) == ["one", "two"], self.worker.log)
 
-    def test_the_size_of_a_configuration_and_of_all_its_tasks_is_limited(self):
+    def test_oversized_connector_and_task_configurations_are_rejected(self):
         self.assert_rejected(self.sink(padding="x" * 1_000_000), "at most 1000000 bytes")
         self.create("wide", self.sink(padding="x" * 900_000, **{"tasks.max": "40"}))
         self.assertIn("Shorten the configuration", self.failure("wide"))

@@ -67,7 +67,7 @@ class HTTPSink(SinkTestCase):
         headers = endpoint.requests[0].headers
         self.assertEqual([headers[name] for name in ("X-A", "X-B", "Authorization")], ["1:2", "3", "Basic dTpw"])
 
-    def test_rejected_records_fail_the_task_or_become_dead_letters_or_are_logged(self):
+    def test_the_error_settings_decide_whether_a_rejected_record_fails_the_task_or_is_skipped(self):
         url = self.endpoint(lambda request: (422, {}, b"") if request.body == b"bad" else OK).url
         self.produce("rejected", ["good", "bad", "good"])
         self.sink("strict", url, topics="rejected")
@@ -104,7 +104,7 @@ class HTTPSink(SinkTestCase):
         self.assertEqual(self.worker.terminate(), 0)
         self.worker.start()
 
-    def test_a_huge_an_endless_and_a_stalled_body_do_not_repeat_an_accepted_request(self):
+    def test_an_accepted_request_is_not_repeated_if_the_response_body_is_huge_endless_or_stalled(self):
         release = threading.Event()
         self.addCleanup(release.set)
 
@@ -133,7 +133,7 @@ class HTTPSink(SinkTestCase):
         self.wait_for_commit("slow", 40)
         self.assertEqual([int(request.body) for request in endpoint.requests], list(range(40)))
 
-    def test_retry_after_may_be_a_date_and_may_exceed_the_backoff_limit(self):
+    def test_the_sink_honours_a_retry_after_header_that_is_a_date_or_exceeds_the_backoff_limit(self):
         self.produce("throttled", ["a"])
         for name, value, delay in (
             ("seconds", "120", "120000"),
@@ -221,7 +221,7 @@ class HTTPSink(SinkTestCase):
         self.wait_for_commit("recreated", 3)
         self.assertEqual(b"".join(request.body for request in endpoint.requests), b"abcde")
 
-    def test_settings_that_would_change_the_requests_or_keep_failed_records_are_not_ignored(self):
+    def test_validation_rejects_unsupported_settings_of_the_http_sink(self):
         self.assert_rejected(self.config("t", "http://host/${order.id}"), "placeholders")
         self.assert_rejected(self.config("t", "http://host", auth_type="OAUTH2"), "auth.type")
         for name in "regex_patterns", "batch_key_pattern", "http_proxy_host":
@@ -253,7 +253,7 @@ class FileConnectors(SinkTestCase):
     def wait_for_position(self, name, position):
         self.worker.wait(name, lambda: self.worker.offset(name).get("position") == position, f"position {position}")
 
-    def test_lines_travel_from_file_to_file_and_a_restart_continues_at_the_stored_position(self):
+    def test_the_file_connectors_copy_lines_and_continue_at_the_stored_position_after_a_restart(self):
         self.create("lines", self.source("lines"))
         long_line = b"x" * 600_000
         self.append("lines", "é\n\ncrlf\r\n".encode() + long_line + b"\rpartial\r")
@@ -293,7 +293,7 @@ class FileConnectors(SinkTestCase):
                 {"connector.class": "FileStreamSink", "file": path, "topics": "t"}, "file.connector.directories"
             )
 
-    def test_a_link_that_appears_after_validation_is_not_followed(self):
+    def test_a_symbolic_link_that_is_created_after_validation_is_not_followed(self):
         self.create("late", self.source("late"))
         os.symlink(self.worker.config, f"{self.files}/late")
         self.assertIn("file.connector.directories", self.failure("late"))

@@ -85,7 +85,7 @@ class Replication(TwoClusters):
             rb'^{"offset":1,"topic_id":"[-\w]{22}"}$',
         )
 
-    def test_new_topics_partitions_and_settings_follow_and_filters_apply(self):
+    def test_new_topics_partitions_and_settings_are_mirrored_unless_a_filter_excludes_them(self):
         self.source.create_topic("orders", 1, retention_ms=9000000, message_timestamp_type="LogAppendTime")
         for name in "secret", "other":
             self.source.create_topic(name)
@@ -204,7 +204,7 @@ class ConsumerFailover(TwoClusters):
         first = int(mirror.wait("a record", lambda: consumer.poll(1)).value())
         self.assertTrue(640 - 20 - 360 // 2 <= first <= 640, first)
 
-    def test_offsets_in_the_target_cluster_never_move_backwards_or_under_a_member(self):
+    def test_group_offset_sync_never_rewinds_a_group_or_changes_a_group_with_members(self):
         self.source.create_topic("orders")
         self.a.produce("orders", range(20))
         groups = "ahead", "active", "idle"
@@ -437,7 +437,7 @@ class Security(TwoClusters):
 
 
 class BadInput(TwoClusters):
-    def test_a_topic_that_cannot_be_created_and_malformed_internal_records_stop_nothing_else(self):
+    def test_mirroring_continues_despite_a_failed_topic_creation_and_malformed_internal_records(self):
         for name in "orders", "x" * 249, "mm2-offset-syncs.B.internal":
             self.source.create_topic(name)
         self.target.create_topic("A.checkpoints.internal")
@@ -468,7 +468,7 @@ class BadInput(TwoClusters):
         mirror = self.start_mirror({"A->B.producer.override.max.request.size": 3000000})
         mirror.wait("the copy", lambda: [len(message) for message in self.b.read("A.images")] == [2000000])
 
-    def test_a_cluster_that_is_down_at_the_start_is_awaited(self):
+    def test_mirror_maker_waits_for_a_cluster_that_is_down_at_startup(self):
         self.source.create_topic("orders")
         self.a.produce("orders", [1])
         self.target.nodes[1].kill()

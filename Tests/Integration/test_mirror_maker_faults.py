@@ -228,7 +228,7 @@ class LeaderFailover(base.ContinuousLoad):
 
 
 class CommonFiles(base.TwoClusters):
-    def test_empty_aliases_keep_the_names_and_filters_may_use_lookahead_or_be_empty(self):
+    def test_topics_keep_their_names_with_empty_aliases_and_a_lookahead_filter_selects_them(self):
         for topic in "orders", "B.orders", "app-internal":
             self.source.create_topic(topic)
             self.a.produce(topic, [1])

@@ -145,7 +145,7 @@ class S3Sink(SinkTestCase):
         self.assertEqual(list(self.ids("parts").values()), [list(range(15))])
         self.assertEqual(sum("partNumber" in path for path in seen), 2)
 
-    def test_the_field_partitioner_signs_unusual_names_and_reports_records_without_the_field(self):
+    def test_the_field_partitioner_stores_unusual_values_and_reports_records_without_the_field(self):
         self.produce(
             "fields",
             [
@@ -203,7 +203,7 @@ class S3Sink(SinkTestCase):
         )
         self.wait_for_commit("extremes", 3)
 
-    def test_a_batch_of_many_objects_is_completed_by_a_slow_store_that_often_fails(self):
+    def test_a_batch_of_many_objects_is_completed_although_the_store_is_slow_or_often_fails(self):
         def respond(request):
             time.sleep(0.1)
             fails = is_flaky and request.command == "PUT" and len(self.proxy.requests) % 3 == 0
@@ -437,7 +437,7 @@ class S3Sink(SinkTestCase):
         )
         self.worker.wait("full", lambda: len(self.store.keys("topics/full")) == 36, "all objects")
 
-    def test_a_replay_repeats_the_batches_and_directories_that_the_clock_selected(self):
+    def test_records_that_are_consumed_again_form_the_same_objects_despite_wall_clock_rotation(self):
         self.sink(
             "replay",
             flush_size=99,

@@ -89,7 +89,7 @@ class Converters(RegistryCase):
             self.swift.call("convert", topic="t", payload=data, to=ENVELOPES, **{"from": converter(kind, **settings)})
         )
 
-    def test_python_reads_every_connect_type_and_the_converters_read_it_back(self):
+    def test_every_connect_type_is_readable_by_confluents_deserializers_and_by_the_converters(self):
         expected = {
             "avro": {
                 **ALL_VALUES,
@@ -121,7 +121,7 @@ class Converters(RegistryCase):
                 [(field["type"], field.get("name")) for field in ALL_TYPES["fields"][:11]],
             )
 
-    def test_the_converters_read_what_python_writes_and_write_it_back(self):
+    def test_records_from_confluents_serializers_survive_a_round_trip_through_the_converters(self):
         for kind, schema in ORDER_SCHEMAS.items():
             data = self.python_write(kind, f"order-{kind}", self.register(f"source-{kind}", kind, schema), ORDER)
             chosen = converter(
@@ -251,7 +251,7 @@ class Converters(RegistryCase):
             )
             self.assertEqual(self.python_read(kind, f"union-copy-{kind}", copy), value)
 
-    def test_schemaless_data_primitives_and_tombstones(self):
+    def test_schemaless_data_primitives_and_tombstones_survive_a_round_trip(self):
         value = {"a": [1, None, {"b": 1.5}], "c": "text", "d": {}, "e": []}
         for kind in "avro", "json":
             self.assertEqual(
@@ -266,7 +266,7 @@ class Converters(RegistryCase):
                 self.swift.call("convert", topic="t", payload=None, to=converter(kind), **{"from": converter(kind)})
             )
 
-    def test_settings_for_nulls_and_registered_schemas(self):
+    def test_a_null_field_takes_its_default_unless_a_setting_for_nullable_fields_is_enabled(self):
         schema = struct("N", a={"type": "int32", "optional": True, "default": 5}, b={"type": "int32", "optional": True})
         for kind, settings, expected in [
             ("avro", {}, {"a": 5, "b": None}),
@@ -277,6 +277,9 @@ class Converters(RegistryCase):
         ]:
             data = self.write(kind, f"nulls-{kind}-{''.join(settings)}", schema, {"a": None, "b": None}, **settings)
             self.assertEqual(self.read(kind, data, **settings)["payload"], expected, (kind, settings))
+
+    def test_use_latest_version_writes_a_record_with_the_latest_registered_schema(self):
+        schema = struct("N", a={"type": "int32", "optional": True})
         self.register("latest-value", "avro", record(("c", "string", {"default": "x"}), ("a", "long"), name="Other"))
         data = self.write(
             "avro",
@@ -325,7 +328,7 @@ class Converters(RegistryCase):
             response = self.swift.attempt("convert", topic="t", payload=data, to=ENVELOPES, **{"from": converter(kind)})
             self.assertIn("no Connect equivalent", response["error"])
 
-    def test_json_references_and_all_of_are_followed(self):
+    def test_the_json_schema_converter_resolves_ref_and_all_of(self):
         self.register("base", "json", {"definitions": {"a/b": {"properties": {"n": {"type": ["integer", "null"]}}}}})
         document = {"allOf": [{"$ref": "base.json#/definitions/a~1b"}, {"properties": {"free": {"type": "object"}}}]}
         prefix = b"\0" + self.register("derived", "json", document, {"base.json": "base"}).to_bytes(4)

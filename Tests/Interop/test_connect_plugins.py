@@ -36,7 +36,7 @@ def record(lines):
 
 
 class ConnectPlugins(unittest.TestCase):
-    def test_converters_and_transforms_have_the_same_results(self):
+    def test_converters_and_transforms_return_the_same_results_as_kafka_connect(self):
         seeds = range(*map(int, os.environ.get("MARTLET_CONNECT_SEEDS", "0:4000").split(":")))
         cases = [*connect_cases.fixed_cases(), *map(connect_cases.random_case, seeds)]
         with tempfile.TemporaryDirectory() as directory:

@@ -45,7 +45,7 @@ private final class FileSinkTask: SinkTask {
     /// Serializes the appends of all tasks in this process, because they may share a file.
     private static let appendLock = Mutex(())
 
-    /// Nil for the standard output.
+    /// The output file, or nil if the task writes to the standard output.
     private let file: (any File)?
 
     init(file: (any File)?) { self.file = file }

@@ -10,7 +10,7 @@ final class FileSourceConnector: SourceConnector {
     static let topic = ConfigKey.string("topic", "The topic to write to.").nonEmpty().importance(
         .high)
     static let batchSize = ConfigKey.int(
-        "batch.size", default: 2_000, in: 1...1_000_000, "The most lines per poll.")
+        "batch.size", default: 2_000, in: 1...1_000_000, "The maximum number of lines per poll.")
     static let descriptor = PluginDescriptor(
         className: "org.apache.kafka.connect.file.FileStreamSourceConnector",
         summary: "Reads the lines of a file.",
@@ -60,7 +60,7 @@ private final class FileSourceTask: SourceTask {
     private let topic: String
     private let batchSize: Int
     private var file: (any File)?
-    /// The position of the first byte of `unread`.
+    /// The file position of the first byte in `unread`.
     private var position: Int64
     private var unread: ArraySlice<UInt8> = []
     /// The number of bytes at the start of `unread` that are known to hold no line break.
@@ -107,7 +107,7 @@ private final class FileSourceTask: SourceTask {
 
     func stop() { file?.close() }
 
-    /// Removes the next complete line, which ends with LF, CR or both.
+    /// Removes and returns the next complete line of `unread`. A line ends with LF, CR or CRLF.
     private func takeLine() -> String? {
         let (lineFeed, carriageReturn) = (UInt8(ascii: "\n"), UInt8(ascii: "\r"))
         guard
@@ -127,7 +127,7 @@ private final class FileSourceTask: SourceTask {
         return line
     }
 
-    /// Appends to `unread`. Returns false at the end of the file, and while the file does not exist.
+    /// Reads more of the file into `unread`. Returns false at the end of the file, or if the file does not exist.
     private func readMore() throws(ConnectError) -> Bool {
         if file == nil { file = try path.open(.read) }
         guard let file else { return false }

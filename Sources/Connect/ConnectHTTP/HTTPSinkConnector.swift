@@ -21,7 +21,7 @@ final class HTTPSinkConnector: SinkConnector {
     init(config: Config, context: any ConnectorContext) { self.config = config }
 
     func validate() -> [ConfigProblem] {
-        do { _ = try HTTPClientRequest(config) } catch { return [error.problem] }
+        do { _ = try HTTPClientRequest(config) } catch { return [error] }
         return HTTPSinkSettings.conflicts(in: config)
     }
 
@@ -35,18 +35,14 @@ final class HTTPSinkConnector: SinkConnector {
         do {
             return HTTPSinkTask(config, template: try HTTPClientRequest(config), context: context)
         } catch {
-            throw ConnectError([error.problem])
+            throw ConnectError([error])
         }
     }
 }
 
-private struct InvalidRequestSetting: Error {
-    let problem: ConfigProblem
-}
-
 extension HTTPClientRequest {
-    /// Creates the parts that all requests of a task share.
-    fileprivate init(_ config: Config) throws(InvalidRequestSetting) {
+    /// Creates the request template of a task, with the method, the headers, the timeouts and the TLS settings.
+    fileprivate init(_ config: Config) throws(ConfigProblem) {
         typealias Keys = HTTPSinkSettings
         self.init(method: config[Keys.method].rawValue, url: "")
         (connectTimeout, timeout) = (config[Keys.connectTimeout], config[Keys.requestTimeout])
@@ -54,13 +50,11 @@ extension HTTPClientRequest {
         for pair in config[Keys.headers].split(separator: Character(config[Keys.headerSeparator])) {
             let parts = pair.split(separator: ":", maxSplits: 1).map(\.trimmedAsInJava)
             guard parts.count == 2 else {
-                throw InvalidRequestSetting(
-                    problem: ConfigProblem("headers", "Each header must have the form name:value."))
+                throw ConfigProblem("headers", "Each header must have the form name:value.")
             }
-            // A fixed length would truncate the bodies, although the server accepts the requests.
+            // A configured Content-Length would truncate the request bodies without causing an error.
             guard parts[0].lowercased() != "content-length" else {
-                throw InvalidRequestSetting(
-                    problem: ConfigProblem("headers", "Remove Content-Length. The sink sets it."))
+                throw ConfigProblem("headers", "Remove Content-Length. The sink sets it.")
             }
             headers.append(HTTPHeaderField(parts[0], parts[1]))
         }
@@ -76,8 +70,7 @@ extension HTTPClientRequest {
         }
         let tlsProperties = config.properties(withPrefix: "https.")
         do { tls = try TLSSettings(reading: { tlsProperties[$0] }) } catch {
-            throw InvalidRequestSetting(
-                problem: ConfigProblem(Keys.url.name, "An https.ssl setting is invalid. \(error)"))
+            throw ConfigProblem(Keys.url.name, "An https.ssl setting is invalid. \(error)")
         }
     }
 }

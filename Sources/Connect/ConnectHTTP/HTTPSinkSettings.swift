@@ -69,7 +69,7 @@ enum HTTPSinkSettings {
     static let separator = ConfigKey.string(
         "batch.separator", default: ",", "The text between the records of a text body.")
     static let retriesMax = ConfigKey.int(
-        "max.retries", default: 10, in: 0...Int(Int32.max), "The retries of a request.")
+        "max.retries", default: 10, in: 0...Int(Int32.max), "How often a request is retried.")
     static let backoff = ConfigKey.milliseconds(
         "retry.backoff.ms", default: 3_000,
         "The wait before the first retry. It doubles, up to one minute.")

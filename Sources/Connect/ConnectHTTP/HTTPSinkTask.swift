@@ -10,7 +10,7 @@ internal import TimeFormats
 final class HTTPSinkTask: SinkTask {
     private typealias Keys = HTTPSinkSettings
 
-    /// Consecutive records with the same URL. A tombstone is always alone.
+    /// Consecutive records that share a URL and are sent in one request. Each tombstone forms a batch of its own.
     private struct Batch {
         let url: String
         var records: [SinkRecord]
@@ -18,14 +18,14 @@ final class HTTPSinkTask: SinkTask {
 
     /// The format of dates in HTTP headers (RFC 9110, section 5.6.7).
     private static let dateFormat = DateFormat(constant: "EEE, dd MMM yyyy HH:mm:ss 'GMT'")
-    /// The limit on a URL, in bytes. libcurl reports a much longer one like a network error, which would be retried.
+    /// The maximum URL length in bytes. libcurl reports a far longer URL as a network error, which would be retried.
     private static let urlLengthMax = 64 << 10
 
     private let context: any SinkTaskContext
     private let client: InterruptibleHTTPClient
     private let template: HTTPClientRequest
     private let url: TextTemplate
-    /// The converter for the format `json`, and otherwise nil.
+    /// The converter that encodes values if `request.body.format` is `json`. It is nil for text bodies.
     private let json: JSONConverter?
     private let framing: (prefix: String, separator: String, suffix: String)
     private let batchSize: Int
@@ -33,13 +33,13 @@ final class HTTPSinkTask: SinkTask {
     private let nullBehavior: Keys.NullBehavior
     private let errorBehavior: Keys.ErrorBehavior
     private var retrier: PutRetrier
-    /// The Retry-After header of the latest response.
+    /// The delay that the latest response requested with its Retry-After header.
     private var requestedDelay = Duration.zero
 
     init(_ config: Config, template: HTTPClientRequest, context: any SinkTaskContext) {
         self.context = context
         self.template = template
-        // The status shows whether the server has the records. Sending them again would not shorten the body.
+        // The status code shows whether the server accepted the records, so an oversized response body is no error.
         client = InterruptibleHTTPClient(interruption: context.interruption, needsBodies: false)
         url = TextTemplate(config[Keys.url], placeholders: Keys.urlPlaceholders)
         batchSize = config[Keys.batchSize]
@@ -97,10 +97,10 @@ final class HTTPSinkTask: SinkTask {
         return batches
     }
 
-    /// Sends a batch, or applies the error policy once retries cannot help.
+    /// Sends a batch. If the failure is permanent or no retries remain, this method applies `behavior.on.error`.
     private func deliver(_ batch: Batch) throws(ConnectError) {
         do { try send(batch) } catch {
-            // Only rejected records are dead letters. An unavailable server would turn all records into them.
+            // Only rejected records go to the dead-letter topic. Otherwise, an outage would send all records there.
             if error.kind == .data, let reporter = context.errantRecordReporter {
                 for record in batch.records { try reporter.report(record, error: error) }
                 return
@@ -139,7 +139,15 @@ final class HTTPSinkTask: SinkTask {
             request.body = try body(of: batch.records)
         }
         try checkURL(of: batch)
-        let response = try client.perform(request, to: "the HTTP endpoint")
+        let response: HTTPClientResponse?
+        do { response = try client.performUnlessInterrupted(request) } catch {
+            // The message omits the URL, which may contain secrets.
+            throw ConnectError(
+                error.isRetriable ? .retriable : .failed,
+                "The request to the HTTP endpoint failed: \(error).",
+                remedy: InterruptibleHTTPClient.remedy)
+        }
+        guard let response else { throw .interrupted }
         if response.isSuccess { return }
         requestedDelay = response.header("Retry-After").flatMap(delay) ?? .zero
         let message =
@@ -166,7 +174,7 @@ final class HTTPSinkTask: SinkTask {
             ?? Self.dateFormat.parse(text).map { .milliseconds($0 &- context.currentTimeMillis) }
     }
 
-    /// Throws if the key makes the URL too long, or makes it refer to another resource than the record's.
+    /// Throws if the record's key makes the URL too long, or makes the URL refer to an unintended resource.
     private func checkURL(of batch: Batch) throws(ConnectError) {
         let first = batch.records[0]
         let subject = "The key at offset \(first.offset) of \(first.origin)"
@@ -179,7 +187,7 @@ final class HTTPSinkTask: SinkTask {
         func addsSegment(_ text: String) -> Bool {
             segmentCount(of: text, in: batch.url) > segmentCount(of: text, in: ordinary)
         }
-        // A server resolves these segments to another resource. Percent-encoding does not prevent that.
+        // A server resolves the segments `.` and `..` to another resource, even if they are percent-encoded.
         if addsSegment(".") || addsSegment("..") {
             throw ConnectError(
                 .data, "\(subject) would form the path segment '.' or '..'.",

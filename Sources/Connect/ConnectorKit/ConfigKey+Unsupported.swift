@@ -1,8 +1,8 @@
 package import ConnectAPI
 
 extension ConfigKey<String> {
-    /// Returns a setting of another vendor's connector that may have only its default value, which may be empty.
-    /// Ignoring another value would change the data or its protection without notice.
+    /// Returns a setting of a Java connector for which only the default `value` is implemented. Validation rejects
+    /// other values, because ignoring them would silently change the data or its protection.
     package static func only(_ name: String, _ value: String) -> Self {
         let reason =
             value.isEmpty

@@ -6,7 +6,7 @@ package import Ports
 package struct ConfinedPath {
     private static let setting = "file.connector.directories"
 
-    /// The path as configured. It identifies the source partition.
+    /// The path as the user configured it. The file source uses this text as its source partition.
     package let text: String
     private let directories: [String]
     private let fileSystem = LinuxFileSystem()
@@ -20,7 +20,7 @@ package struct ConfinedPath {
         directories = list.split(separator: ",").map(\.trimmedAsInJava).filter { !$0.isEmpty }
     }
 
-    /// The result of validating the setting.
+    /// The validation errors of the setting `file`. The list is empty if the path is allowed.
     package var problems: [ConfigProblem] {
         do { _ = try resolved() } catch { return [ConfigProblem("file", error.description)] }
         return []
@@ -35,9 +35,9 @@ package struct ConfinedPath {
         }
     }
 
-    /// Returns the path without symbolic links. Throws if it is not allowed.
+    /// Returns the path with symbolic links resolved. Throws if the path is outside the allowed directories.
     package func resolved() throws(ConnectError) -> String {
-        // All failures have the same message, which therefore reveals nothing about paths outside the directories.
+        // All failures have the same message, so that an error reveals nothing about files outside the directories.
         let roots = directories.compactMap(canonical).map { $0 == "/" ? $0 : $0 + "/" }
         guard let path = canonical(text),
             roots.contains(where: { path.utf8.starts(with: $0.utf8) }),
@@ -51,12 +51,12 @@ package struct ConfinedPath {
         return path
     }
 
-    /// Another process may create or remove the file between two of these checks.
+    /// Checks for existence twice, because another process may remove the file between the checks.
     private func isRegularOrMissing(_ path: String) -> Bool {
         !fileSystem.exists(path) || fileSystem.isRegularFile(path) || !fileSystem.exists(path)
     }
 
-    /// Returns nil for a path that cannot be resolved, which is never allowed.
+    /// Returns the canonical path, or nil if the path cannot be resolved. The cause is dropped so that it cannot leak.
     private func canonical(_ path: String) -> String? {
         do { return try fileSystem.canonicalPath(path) } catch { return nil }
     }

@@ -5,37 +5,20 @@ package import Ports
 
 /// A blocking HTTP client for the thread of a connector or a task.
 package struct InterruptibleHTTPClient {
-    /// The advice for a request that received no response.
+    /// The remedy in the error message for a request that received no response.
     package static let remedy = "Check the URL, the network and the TLS settings."
 
     private let client: CurlHTTPClient
     private let interruption: Interruption
 
-    /// - Parameter needsBodies: If false, a response counts even if its body is too large, too slow or cut off.
+    /// - Parameter needsBodies: If false, a request succeeds even if the response body is too large, slow or truncated.
     package init(interruption: Interruption, needsBodies: Bool = true) {
         self.interruption = interruption
         client = CurlHTTPClient(concurrencyMax: 1, needsBodies: needsBodies)
     }
 
-    /// Performs a request and returns its response, whatever the status.
-    ///
-    /// After an interruption, the method throws at once, and the request continues in the background until it ends.
-    ///
-    /// - Parameter server: the name of the server in error messages. A URL may contain secrets.
-    package func perform(_ request: HTTPClientRequest, to server: String) throws(ConnectError)
-        -> HTTPClientResponse
-    {
-        let response: HTTPClientResponse?
-        do { response = try performUnlessInterrupted(request) } catch {
-            throw ConnectError(
-                error.isRetriable ? .retriable : .failed,
-                "The request to \(server) failed: \(error).", remedy: Self.remedy)
-        }
-        guard let response else { throw .interrupted }
-        return response
-    }
-
-    /// Performs a request and returns its response. Returns nil as soon as an interruption is requested.
+    /// Performs a request and returns its response. Returns nil as soon as an interruption is requested, in which
+    /// case the request continues in the background until it ends.
     package func performUnlessInterrupted(_ request: HTTPClientRequest) throws(HTTPClientError)
         -> HTTPClientResponse?
     {
@@ -47,7 +30,7 @@ package struct InterruptibleHTTPClient {
         return try interruption.withHandler(cancel, during: { outcome.wait { $0 } }).get()
     }
 
-    /// Performs a request even after an interruption, to release a resource. It needs a short timeout.
+    /// Performs a cleanup request, which an interruption does not cancel. The request must have a short timeout.
     package func performDuringShutdown(_ request: HTTPClientRequest) throws(HTTPClientError)
         -> HTTPClientResponse
     {

@@ -1,7 +1,7 @@
 package import ConnectAPI
 internal import Model
 
-/// The state of a sink task between a `put` that failed with a retriable error and its repetition.
+/// The retry state of a sink task: the backoff after a retriable error, and the records that `put` already processed.
 ///
 /// The worker does not poll during `put`. A slow server could therefore make the consumer exceed `max.poll.interval.ms`
 /// and lose its partitions before any commit, again after each attempt. A `put` that reaches its `deadline` throws
@@ -14,7 +14,7 @@ package struct PutRetrier {
         remedy: "No action is needed unless the task's lag grows.")
 
     private static let backoffMax = Duration.seconds(60)
-    /// The limit on a wait that the server requests.
+    /// The upper limit on a retry delay that the server requests.
     private static let requestedDelayMax = Duration.seconds(3_600)
 
     private let context: any SinkTaskContext
@@ -22,7 +22,7 @@ package struct PutRetrier {
     private let initialBackoff: Duration
     private let putTimeMax: Duration
     private var failures = 0
-    /// For each partition, the offset after the last record that the failed calls have processed.
+    /// For each partition, the offset after the last record that a failed `put` has processed.
     private var processed: [SinkPartition: Int64] = [:]
 
     package init(_ config: Config, context: any SinkTaskContext, retriesMax: Int, backoff: Duration)
@@ -30,7 +30,7 @@ package struct PutRetrier {
         let interval =
             config.properties["consumer.override.max.poll.interval.ms"]
             ?? context.workerProperties["consumer.max.poll.interval.ms"]
-        // The rest of the interval is for the request that is in flight at the deadline.
+        // A `put` uses a sixth of the poll interval. The rest is reserved for the request in flight at the deadline.
         putTimeMax = .milliseconds(interval.flatMap { Int32($0.trimmedAsInJava) } ?? 300_000) / 6
         self.context = context
         self.retriesMax = retriesMax
@@ -48,7 +48,7 @@ package struct PutRetrier {
         processed.isEmpty ? records : records.filter { $0.offset >= processed[$0.origin] ?? .min }
     }
 
-    /// Restarts the count of failures, after an operation that had failed is done.
+    /// Resets the count of consecutive failures. Call this method after an operation has succeeded.
     package mutating func resetFailures() { failures = 0 }
 
     /// Records that a `put` of `records` has succeeded.
@@ -56,7 +56,7 @@ package struct PutRetrier {
         if !records.isEmpty { processed = [:] }
     }
 
-    /// Forgets revoked partitions, whose records will arrive again from their committed offsets.
+    /// Discards the progress of revoked partitions, whose records will arrive again from their committed offsets.
     package mutating func forget(_ partitions: [SinkPartition]) {
         for partition in partitions { processed[partition] = nil }
     }

@@ -16,7 +16,6 @@ public enum BuiltInPlugins {
             FilePlugins.all,
             HTTPPlugins.all,
             MirrorPlugins.all,
-            S3Plugins.all,
             PostgresPlugins.all,
             SQLPlugins.all,
         ].joined())

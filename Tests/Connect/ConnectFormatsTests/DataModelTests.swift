@@ -66,7 +66,8 @@ import TimeFormats
             "\(config) \(config[secret])" == "db.password=[hidden], key=[hidden], list= [hidden]")
     }
 
-    @Test func `the registry resolves short names, and lists the alternatives to an unknown name`()
+    @Test
+    func `the plug-in registry resolves short names and lists alternatives to an unknown name`()
         throws
     {
         for name in ["Json", "JsonConverter", "org.apache.kafka.connect.json.JsonConverter"] {

@@ -68,7 +68,7 @@ import Testing
         #expect(try json.decode(Array(record.utf8), topic: "t").value.javaText == "{NaN=3, 0.5=2}")
     }
 
-    @Test func `records with the same JSON schema share one instance`() throws {
+    @Test func `records with the same JSON schema share one Schema instance`() throws {
         let records = try [Schema.optionalInt8, .optionalString, .optionalInt8].map {
             try json.decode(json.encode(SchemaAndValue($0, .null), topic: "t"), topic: "t")
         }

@@ -18,7 +18,7 @@ import TextFormats
         }
     }
 
-    @Test func `converters, transforms and predicates have the results of Kafka Connect`() {
+    @Test func `converters, transforms and predicates return the same results as Kafka Connect`() {
         for test in cases {
             let label = ["seed", "input", "transforms", "output"].compactMap { test[$0]?.text() }
                 .joined(separator: " ")
@@ -43,7 +43,7 @@ import TextFormats
         }
     }
 
-    @Test func `every plug-in has a compared case in which it succeeds`() {
+    @Test func `the comparison with Kafka has a successful case for every plug-in`() {
         var covered: Set<String> = []
         for test in cases
         where test["expected"]?.array?.contains(where: { $0 != .string("failed") }) == true {

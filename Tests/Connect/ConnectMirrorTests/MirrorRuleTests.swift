@@ -25,7 +25,7 @@ struct MirrorRuleTests {
         ]
         for (policy, topic, remote, flags) in cases {
             let found = [
-                policy.hasPassed(through: "B", topic), policy.isHeartbeats(topic),
+                policy.wasMirrored(from: "B", topic), policy.isHeartbeats(topic),
                 policy.isInternal(topic),
             ]
             #expect(found == flags && policy.remoteTopic(topic, from: "A") == remote, "\(topic)")
@@ -62,7 +62,10 @@ struct MirrorRuleTests {
         #expect(skipping.isEmpty && translatedCount > 100)
     }
 
-    @Test func `the history stays small and adds at most half of a group's lag to its replay`() {
+    @Test
+    func
+        `the offset sync history stays small and adds at most half of a group's lag to its replay`()
+    {
         var history = OffsetSyncHistory()
         let latest: Int64 = 500_000
         for offset in stride(from: 0, through: latest, by: 100) {
@@ -74,7 +77,7 @@ struct MirrorRuleTests {
         #expect(imprecise.isEmpty && history.count < 80)
     }
 
-    @Test func `syncs from before a topic was recreated are discarded`() {
+    @Test func `offset syncs from before a topic was recreated are discarded`() {
         var history = OffsetSyncHistory()
         for (upstream, downstream) in [(0, 0), (100, 100), (500, 0), (-1, 5), (600, Int64.max)] {
             history.add(upstream: Int64(upstream), downstream: downstream)
@@ -82,7 +85,8 @@ struct MirrorRuleTests {
         #expect([100, 500, .max].map(history.translate) == [nil, 0, 1])
     }
 
-    @Test func `syncs contradict only the checkpoints from before the target lost records`() {
+    @Test func `offset syncs invalidate only the checkpoints from before the target lost records`()
+    {
         var history = OffsetSyncHistory()
         for (upstream, downstream) in [(100, 0), (200, 100)] as [(Int64, Int64)] {
             history.add(upstream: upstream, downstream: downstream)

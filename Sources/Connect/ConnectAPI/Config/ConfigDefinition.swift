@@ -52,7 +52,7 @@ public struct ConfigDefinition: Sendable, ExpressibleByArrayLiteral {
 }
 
 /// A validation error of one setting.
-public struct ConfigProblem: Hashable, Sendable {
+public struct ConfigProblem: Error, Hashable, Sendable {
     /// The name of the setting.
     public var name: String
     /// A complete sentence that names the setting.

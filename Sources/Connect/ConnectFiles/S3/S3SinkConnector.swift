@@ -1,9 +1,4 @@
-public import ConnectAPI
-
-/// The plug-ins of this module.
-public enum S3Plugins {
-    public static var all: [Plugin] { [.sink(S3SinkConnector.self)] }
-}
+internal import ConnectAPI
 
 /// The connector that writes record values to objects in Amazon S3 or a compatible store.
 final class S3SinkConnector: SinkConnector {
@@ -22,7 +17,7 @@ final class S3SinkConnector: SinkConnector {
         Array(repeating: config.properties, count: maxTasks)
     }
 
-    /// Accepts any offsets, because the sink stores none of its own.
+    /// Accepts any change of offsets, because the sink stores no offsets outside Kafka.
     func alterOffsets(_ offsets: [SinkPartition: Int64?]) -> Bool { true }
 
     static func makeTask(config: Config, context: any SinkTaskContext) throws(ConnectError)

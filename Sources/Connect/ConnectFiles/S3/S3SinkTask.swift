@@ -1,9 +1,9 @@
 internal import ConnectAPI
 internal import ConnectorKit
 
-/// The task of the S3 sink. It has one `PartitionWriter` per Kafka partition, and limits their total memory.
+/// The task of the S3 sink. It has one `PartitionWriter` per Kafka partition, and limits the writers' total memory.
 final class S3SinkTask: SinkTask {
-    /// The interval of memory checks within a `put`. Each record may start an object with its own compressor.
+    /// The number of records between memory checks in a `put`. Each record may start an object with a compressor.
     private static let recordsPerMemoryCheck = 32
 
     private let context: any SinkTaskContext
@@ -107,7 +107,7 @@ final class S3SinkTask: SinkTask {
     private func limitMemory(now: Int64) throws(ConnectError) {
         var isOverLimit: Bool { writers.values.reduce(0) { $0 + $1.memorySize } > bufferMax }
         guard isOverLimit else { return }
-        // Within a `put`, the full batches of other partitions have not been completed yet.
+        // During a `put`, other partitions may still hold full batches. Completing these batches frees memory.
         for writer in sortedWriters { try writer.rotateIfDue(now: now) }
         guard isOverLimit else { return }
         let largestFirst = sortedWriters.sorted { $0.memorySize > $1.memorySize }
@@ -120,7 +120,7 @@ final class S3SinkTask: SinkTask {
             .fatal,
             "The incomplete objects need more than s3.buffer.bytes.max (\(bufferMax) bytes).",
             remedy:
-                "Raise it, or set rotate.schedule.interval.ms, which lets the task complete objects early."
+                "Raise that limit, or set rotate.schedule.interval.ms, which lets the task complete objects early."
         )
     }
 }

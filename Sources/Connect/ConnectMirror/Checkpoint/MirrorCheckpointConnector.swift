@@ -13,7 +13,7 @@ final class MirrorCheckpointConnector: SourceConnector {
 
     /// The task setting that lists the task's groups.
     private static let groupsSetting = "task.assigned.groups"
-    /// The task setting for the group IDs that a list cannot hold, or that contain a config provider's variable.
+    /// The task setting with Base64 group IDs, for IDs that contain a comma, white space or a config provider variable.
     private static let encodedGroupsSetting = "task.assigned.groups.base64"
 
     private let flow: ReplicationFlow
@@ -25,7 +25,7 @@ final class MirrorCheckpointConnector: SourceConnector {
         (flow, self.context) = (ReplicationFlow(config), context)
     }
 
-    /// A restarted task continues from the committed checkpoints.
+    /// The connector supports exactly-once delivery, because a restarted task continues from the committed checkpoints.
     var supportsExactlyOnce: Bool { true }
 
     func validate() -> [ConfigProblem] {
@@ -35,7 +35,7 @@ final class MirrorCheckpointConnector: SourceConnector {
         }
     }
 
-    /// Fails if a cluster is unavailable, so that the tasks keep their current groups.
+    /// Finds the groups. The start fails if a cluster is unavailable, so that the tasks keep their current groups.
     func start() throws(ConnectError) {
         let config = flow.config
         guard config[MirrorSetting.isEnabled], config[MirrorSetting.emitsOffsetSyncs],
@@ -81,7 +81,7 @@ final class MirrorCheckpointConnector: SourceConnector {
                 for topic in topics where try topicFilter.accepts(topic.text) {
                     found.insert(group)
                 }
-            // The group may be relevant. Its task reports the error if it persists.
+            // A group whose offsets cannot be read may use a mirrored topic. Its task reports a persistent error.
             case .failure: found.insert(group)
             }
         }

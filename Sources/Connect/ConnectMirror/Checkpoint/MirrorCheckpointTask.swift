@@ -4,7 +4,7 @@ internal import ConnectWorker
 internal import InternalRecords
 internal import Model
 
-/// The task that writes checkpoints for some groups, and optionally commits them in the target cluster.
+/// The task that writes checkpoints for its assigned groups, and optionally commits the offsets in the target cluster.
 final class MirrorCheckpointTask: SourceTask {
     private typealias Offsets = [TopicPartition: CommittedOffset]
 
@@ -17,7 +17,7 @@ final class MirrorCheckpointTask: SourceTask {
     private var histories: [TopicPartition: OffsetSyncHistory] = [:]
     /// The last checkpoint of each of the task's groups, by target partition.
     private var checkpoints: [Identifier: [TopicPartition: MirrorCheckpoint]]
-    /// The end offsets of target partitions. They are read after the syncs and checkpoints that they are compared with.
+    /// The end offsets of target partitions. The task reads them after the syncs and checkpoints that they validate.
     private var targetEnds: [TopicPartition: Offset] = [:]
     private var latencies: [SourcePartition: PluginMetric] = [:]
     private var hasNewLatencies = false
@@ -42,7 +42,7 @@ final class MirrorCheckpointTask: SourceTask {
         try loadCheckpoints()
     }
 
-    /// Reads the earlier checkpoints. Compaction may have removed their syncs, and new ones should not be less exact.
+    /// Loads the stored checkpoints, so that new checkpoints are no less exact after compaction has removed old syncs.
     private func loadCheckpoints() throws(ConnectError) {
         let reader = try InternalTopicReader<MirrorCheckpoint>(
             flow.checkpointsTopic, in: target, context: context)
@@ -72,7 +72,7 @@ final class MirrorCheckpointTask: SourceTask {
             .add(upstream: sync.upstream, downstream: sync.downstream)
     }
 
-    /// Returns true if the target partition has lost records since the checkpoint, which would now skip later ones.
+    /// Returns true if the target partition lost records after the checkpoint, so that the checkpoint skips records.
     private func isOutdated(_ checkpoint: MirrorCheckpoint) -> Bool {
         if let end = targetEnds[checkpoint.partition], checkpoint.downstream > end.rawValue {
             return true
@@ -81,8 +81,8 @@ final class MirrorCheckpointTask: SourceTask {
             .contradicts(upstream: checkpoint.upstream, downstream: checkpoint.downstream) ?? false
     }
 
-    /// Updates `targetEnds`, and discards the syncs beyond them. A recreated partition has no sync that would reveal
-    /// the loss until it receives a record.
+    /// Updates `targetEnds`, and discards the syncs beyond those offsets. The end offset is the only sign that a target
+    /// partition was recreated until the partition receives a record and a new sync.
     private func readTargetEnds(of partitions: Set<TopicPartition>) throws(ConnectError) {
         targetEnds = partitions.isEmpty ? [:] : try target.endOffsets(of: partitions.sorted())
         for (partition, end) in targetEnds {
@@ -95,7 +95,7 @@ final class MirrorCheckpointTask: SourceTask {
         let results = try source.performEach("read group offsets", for: Array(checkpoints.keys)) {
             try await $0.listGroupOffsets($1)
         }
-        // Only the end of the topic shows whether earlier syncs are still valid.
+        // A later sync can invalidate earlier syncs, so the task reads the offset-syncs topic to its end.
         try syncReader.readToEnd(receive)
         var consumed: Set<TopicPartition> = []
         for case (_, .success(let offsets)) in results {
@@ -125,8 +125,8 @@ final class MirrorCheckpointTask: SourceTask {
         return isComplete
     }
 
-    /// Translates a group's offsets. A checkpoint moves backwards only if the group has moved backwards, or if
-    /// it is outdated.
+    /// Translates a group's offsets into checkpoints. A checkpoint moves backwards only if the group's offset has moved
+    /// backwards, or if the previous checkpoint is outdated.
     private func newCheckpoints(of group: Identifier, _ offsets: Offsets) throws(ConnectError)
         -> [MirrorCheckpoint]
     {
@@ -137,7 +137,7 @@ final class MirrorCheckpointTask: SourceTask {
             let remote = flow.remotePartition(partition)
             let last = checkpoints[group]?[remote]
             let mustReplace = last.map(isOutdated) ?? false
-            // Without a sync, only the start of the partition is certain to skip nothing.
+            // Without an offset sync, offset 0 is the only translation that certainly skips no record.
             guard let downstream = histories[remote]?.translate(upstream) ?? (mustReplace ? 0 : nil)
             else { continue }
             if let last, !mustReplace, upstream >= last.upstream, downstream <= last.downstream {
@@ -165,7 +165,7 @@ final class MirrorCheckpointTask: SourceTask {
             do {
                 guard try await admin.describeGroup(group.key).members.isEmpty else { return }
             } catch ClientError.rejected(.groupIdNotFound, _) {
-                // The commit creates the group.
+                // The group does not exist in the target cluster yet. The offset commit will create it.
             }
             let current = try await admin.listGroupOffsets(group.key)
             let offsets: Offsets = group.value

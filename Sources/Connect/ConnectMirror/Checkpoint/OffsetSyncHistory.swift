@@ -1,25 +1,25 @@
 /// The offset syncs of one partition, which translate source offsets to target offsets. It does the job of Kafka's
 /// `OffsetSyncStore`.
 ///
-/// A translated offset is never after the copy of the record that it stands for, so a consumer may read records again
-/// but skips none. The history keeps fewer syncs the older they are. A sync is discarded only if the resulting gap is
-/// at most half of its distance from the latest sync, so the history has at most about 250 entries, and discarding
-/// adds at most half of a group's lag to the records that it reads again.
+/// A translated offset never lies after the mirrored copy of the source record, so a consumer may read records again
+/// but never skips a record. The history thins out older syncs: it discards a sync only if the resulting gap is at most
+/// half of the distance to the latest sync. The history therefore has at most about 250 entries, and thinning adds at
+/// most half of a group's lag to the records that the group reads again.
 struct OffsetSyncHistory {
     private typealias Sync = (upstream: Int64, downstream: Int64)
 
     private static let additionsPerCompaction = 32
 
-    /// The syncs in ascending order of both offsets, which are not negative.
+    /// The offset syncs, in ascending order of both offsets. No offset is negative.
     private var syncs: [Sync] = []
     private var additions = 0
 
     var count: Int { syncs.count }
 
-    /// Adds the next sync of the topic. A sync with an impossible offset is ignored.
+    /// Adds the next sync from the offset-syncs topic. A sync with a negative or overflowing offset is ignored.
     mutating func add(upstream: Int64, downstream: Int64) {
         guard upstream >= 0, (0..<Int64.max).contains(downstream) else { return }
-        // A task has restarted from an earlier offset, or a topic was recreated. Later syncs may be wrong now.
+        // Offsets go backwards after a task restart or a topic recreation, so syncs with higher offsets are invalid.
         while let last = syncs.last, last.upstream >= upstream || last.downstream >= downstream {
             syncs.removeLast()
         }

@@ -45,13 +45,13 @@ final class InternalTopicReader<Record: MirrorRecord> {
             ["topic": partition.topic, "count": malformed, "cause": lastProblem])
     }
 
-    /// Passes all records that the topic has now to `receive`. A topic that does not exist has none.
+    /// Passes all records up to the current end offset to `receive`. A missing topic counts as empty.
     func readToEnd(_ receive: (Record) -> Void) throws(ConnectError) {
         let end: Offset = try cluster.perform("read topic \(partition.topic)") {
             [partition] admin in
             let result = try await admin.listOffsets(
                 [(partition, .latest)], isolation: .readCommitted)
-            // The consumer reports a missing permission.
+            // A missing permission is ignored here, because the consumer reports it when it fetches.
             if case .failure(.rejected(let code, _)) = result.first?.result,
                 code == .unknownTopicOrPartition || code == .topicAuthorizationFailed
             {
@@ -75,7 +75,7 @@ final class InternalTopicReader<Record: MirrorRecord> {
 }
 
 extension TaskConsumer {
-    /// The limit on the errors that one call of `chunks` skips.
+    /// The maximum number of tolerated errors that one call of `chunks` skips.
     private static let skippedErrorsMax = 10_000
 
     /// Returns fetched data, which is empty after `timeout` or an interruption.
@@ -122,7 +122,7 @@ extension TaskConsumer {
 }
 
 extension FetchedChunk {
-    /// Decodes the records. The consumer has already passed them, so an error requires a restart of the task.
+    /// Decodes the records. The consumer's position is already past them, so the task must restart after an error.
     func readRecords(from cluster: MirrorCluster, _ body: (ConsumerRecord) -> Void)
         throws(ConnectError)
     {

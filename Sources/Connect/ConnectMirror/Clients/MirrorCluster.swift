@@ -7,8 +7,8 @@ internal import TextFormats
 
 /// The client settings of the source or target cluster of a flow.
 ///
-/// A client has the connection settings under `SIDE.cluster.`, then the settings under `ROLE.`, then those under
-/// `SIDE.ROLE.`. Later ones take precedence.
+/// A client's settings are merged from the prefixes `SIDE.cluster.` (only connection settings), `ROLE.` and
+/// `SIDE.ROLE.`. A later prefix takes precedence.
 struct ClusterSettings {
     typealias Role = ClientSettings.Role
 
@@ -34,7 +34,7 @@ struct ClusterSettings {
                 .config, "The cluster \(flow.alias(of: side)) has no address.",
                 remedy: "Set \(side).cluster.bootstrap.servers.")
         }
-        // The client would send the contents of a local file to a broker that a user of the REST API has chosen.
+        // With a file URL, a REST API user could make the client send a local file to a broker of the user's choice.
         let allowlist = "connector.client.config.override.allowlist"
         if values[Self.tokenURLSetting]?.trimmedAsInJava.lowercased().hasPrefix("http") == false,
             worker[allowlist]?.contains(Self.tokenURLSetting) != true
@@ -120,7 +120,7 @@ struct MirrorCluster {
             try client(.producer, purpose), try settings.producer(), runtime: admin.runtime)
     }
 
-    /// - Parameter operation: The words that complete "The worker could not".
+    /// Runs an admin operation. In an error message, the text `operation` follows "The worker could not".
     func perform<Output: Sendable>(
         _ operation: String, _ body: @escaping @Sendable (Admin) async throws -> Output
     ) throws(ConnectError) -> Output {

@@ -10,7 +10,7 @@ struct PeriodicWork {
     /// The uptime at which the work is due, or nil if it is disabled.
     private(set) var due: Duration?
 
-    /// - Parameter interval: Nil disables the work.
+    /// Creates a timer that is first due at the uptime `first`. A nil interval disables the work.
     init(_ name: String, every interval: Duration?, firstAt first: Duration) {
         (self.name, self.interval, due) = (name, interval, interval == nil ? nil : first)
     }
@@ -30,7 +30,7 @@ struct PeriodicWork {
         self.due = context.uptime + (isComplete ? interval : min(interval, Self.retryBackoff))
     }
 
-    /// Returns the time until any of the work is due, or nil if all of it is disabled.
+    /// Returns the time until the first of the timers is due, or nil if all timers are disabled.
     static func delay(until work: PeriodicWork..., now: Duration) -> Duration? {
         work.compactMap(\.due).min().map { max($0 - now, .zero) }
     }

@@ -66,7 +66,7 @@ struct MirrorMakerConfig {
         }
     }
 
-    /// The flows that need a worker. A disabled flow still writes heartbeats, which the opposite flow mirrors.
+    /// The flows that need a worker. A disabled flow also needs one to write the heartbeats for the opposite flow.
     var flows: [Flow] {
         let heartbeats = MirrorSetting.emitHeartbeats.isEnabled.name
         return allFlows.filter {
@@ -74,7 +74,7 @@ struct MirrorMakerConfig {
         }
     }
 
-    /// Returns a cluster's settings. Its connection settings, and those at the top level, apply to all its clients.
+    /// Returns a cluster's settings. Cluster-level and top-level connection settings are copied to each kind of client.
     func settings(ofCluster alias: String) -> Settings {
         var settings = raw.withPrefix(alias + ".")
         let shared = settings.merging(raw) { own, _ in own }.filter { isConnectionSetting($0.key) }
@@ -101,7 +101,7 @@ struct MirrorMakerConfig {
         ]
         settings.merge(self.settings(ofCluster: flow.target)) { $1 }
         settings.merge(raw.filter { Self.isWorkerSetting($0.key) }) { $1 }
-        // The REST server falls back to the top-level TLS settings, not to those of the target cluster.
+        // The REST server defaults to the top-level TLS settings, not to the TLS settings of the target cluster.
         if raw.withPrefix("listeners.https.").isEmpty {
             for (name, value) in raw.withPrefix("ssl.") {
                 settings["listeners.https.ssl." + name] = value
@@ -110,7 +110,7 @@ struct MirrorMakerConfig {
         return settings
     }
 
-    /// Returns the settings of one of a flow's connectors, in which config providers' variables are not resolved.
+    /// Returns the settings of one of a flow's connectors. Config provider variables remain unresolved.
     func connectorSettings(_ flow: Flow, className: String) -> Settings {
         var settings = [
             "source.cluster.alias": flow.source, "target.cluster.alias": flow.target,
@@ -163,7 +163,7 @@ struct MirrorMakerConfig {
         return warnings
     }
 
-    /// Returns the reason why the names of an enabled flow's copies do not show their origin, if there is one.
+    /// Returns the policy that hides the origin of an enabled flow's topics, or nil if the topic names show the origin.
     private func causeOfCycles(in flow: Flow) -> String? {
         func value(_ name: String) -> String? { raw["\(flow).\(name)"] ?? raw[name] }
         guard isEnabled(flow) else { return nil }

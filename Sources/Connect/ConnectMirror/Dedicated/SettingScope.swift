@@ -7,9 +7,9 @@ internal import TextFormats
 /// name of a flow. Kafka ignores all other settings silently.
 struct SettingScope {
     let names: Set<String>
-    /// The prefixes of settings whose names are free or depend on a plug-in.
+    /// The prefixes under which any setting name is accepted, for example because a plug-in defines the names.
     let prefixes: [String]
-    /// The sentence for a setting that resembles no known one.
+    /// The advice that ends the warning about a setting whose name resembles no known name.
     let advice: String
 
     /// Returns a warning if a setting has no effect. `name` includes `prefix`, which selects this scope.
@@ -18,7 +18,7 @@ struct SettingScope {
         if names.contains(own) || prefixes.contains(where: own.hasPrefix) { return nil }
         let start = "The setting \(name) has no effect."
         if let security = Self.securityName(in: own) {
-            // The table lacks some settings of clients, so only a name that resembles another one is reported.
+            // The table lacks some client security settings, so only a probable misspelling causes a warning.
             guard !Self.securityNames.contains(security),
                 let near = Self.nearest(to: security, in: Self.securityNames, limit: 2)
             else { return nil }
@@ -102,7 +102,7 @@ extension SettingScope {
         ]
         var names = Set(tables.flatMap(\.entries).map(\.name))
         names.formUnion(roleNames() + roleNames(after: "override."))
-        // These reach only the producer of offset syncs, although users intend them for the mirrored records.
+        // These settings affect only the offset-syncs producer, although users intend them for mirrored records.
         names.subtract(producerNames.map { "producer.\($0)" })
         for side in MirrorSetting.Side.allCases {
             names.formUnion(roleNames(before: "\(side)."))

@@ -21,7 +21,7 @@ final class MirrorHeartbeatConnector: SourceConnector {
         isEnabled = MirrorSetting.emitHeartbeats.interval(in: config) != nil
     }
 
-    /// A heartbeat is never written again.
+    /// The connector supports exactly-once delivery, because a restarted task never repeats an earlier heartbeat.
     var supportsExactlyOnce: Bool { true }
 
     func validate() -> [ConfigProblem] {

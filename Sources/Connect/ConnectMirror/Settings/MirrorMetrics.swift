@@ -1,6 +1,6 @@
 internal import ConnectWorker
 
-/// The metrics of the connectors. Their names are those that Prometheus exporters derive from Kafka's MBeans.
+/// The metrics of MirrorMaker. They have the names that Prometheus exporters derive from Kafka's MBeans.
 extension PluginMetric.Family {
     private static let source = "mirror_mirrorsourceconnector_"
 
@@ -19,7 +19,7 @@ extension PluginMetric.Family {
 }
 
 extension ReplicationFlow {
-    /// Returns the labels of a partition in the target cluster.
+    /// Returns the metric labels of a partition in the target cluster.
     func metricLabels(topic: String, partition: Int32) -> [PluginMetric.Label] {
         [
             ("source", sourceAlias), ("target", targetAlias), ("topic", topic),

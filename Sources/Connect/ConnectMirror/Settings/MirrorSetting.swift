@@ -7,7 +7,7 @@ enum MirrorSetting {
         case source, target
     }
 
-    /// Periodic work, which has the settings `NAME.enabled` and `NAME.interval.seconds`.
+    /// The pair of settings `NAME.enabled` and `NAME.interval.seconds`, which schedule one kind of periodic work.
     struct Schedule {
         let isEnabled: ConfigKey<Bool>
         let seconds: ConfigKey<Int>
@@ -32,20 +32,22 @@ enum MirrorSetting {
     static let packageName = "org.apache.kafka.connect.mirror."
 
     private static func names(_ name: String, _ value: [String], _ documentation: String)
-        -> ConfigKey<NameList>
+        -> ConfigKey<NamePatternList>
     {
-        ConfigKey.list(name, default: value, documentation).map(NameList.init)
+        ConfigKey.list(name, default: value, documentation).map(NamePatternList.init)
     }
 
     private static func replicas(_ name: String, _ value: Int, of topics: String)
         -> ConfigKey<Int16>
     {
-        ConfigKey.int(name, default: value, in: -1...Int(Int16.max), "The replicas of \(topics).")
-            .require("The value must be positive, or -1 for the broker's default.") { $0 != 0 }
-            .map { Int16($0) }
+        ConfigKey.int(
+            name, default: value, in: -1...Int(Int16.max), "The replication factor of \(topics)."
+        )
+        .require("The value must be positive, or -1 for the broker's default.") { $0 != 0 }
+        .map { Int16($0) }
     }
 
-    /// Returns a setting that selects one of Kafka's classes, by its simple name. The first one is the default.
+    /// Returns a setting that selects one of Kafka's built-in classes. The first class in `classes` is the default.
     private static func builtIn(
         _ name: String, _ classes: String..., in prefix: String = packageName, role: String
     ) -> ConfigKey<String> {
@@ -105,7 +107,8 @@ enum MirrorSetting {
     static let offsetSyncsReplicas = replicas(
         "offset-syncs.topic.replication.factor", 3, of: "the offset-syncs topic")
     static let offsetLagMax = ConfigKey.long(
-        "offset.lag.max", default: 100, in: 0...Int.max, "The records between two offset syncs.")
+        "offset.lag.max", default: 100, in: 0...Int.max,
+        "The maximum number of records between two offset syncs.")
     static let mirrorsHeartbeats = ConfigKey.boolean(
         "heartbeats.replication.enabled", default: true,
         "Whether heartbeat topics are mirrored even if the topic filter rejects them.")

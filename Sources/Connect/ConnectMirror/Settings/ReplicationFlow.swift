@@ -23,7 +23,7 @@ struct ReplicationFlow: Sendable {
         side == .source ? sourceAlias : targetAlias
     }
 
-    /// Returns the name of a source topic's copy.
+    /// Returns the name that a source topic has in the target cluster.
     func remoteTopic(_ topic: Identifier) -> Identifier {
         Identifier(policy.remoteTopic(topic.text, from: sourceAlias))
     }
@@ -38,7 +38,7 @@ struct ReplicationFlow: Sendable {
 
     var offsetSyncsSide: MirrorSetting.Side { config[MirrorSetting.offsetSyncsLocation] }
 
-    /// The name of the offset-syncs topic, which contains the alias of the cluster that it is not in.
+    /// The name of the offset-syncs topic. The name contains the alias of the flow's other cluster.
     var offsetSyncsTopic: Identifier {
         Identifier(
             policy.offsetSyncsTopic(peer: offsetSyncsSide == .source ? targetAlias : sourceAlias))
@@ -47,13 +47,13 @@ struct ReplicationFlow: Sendable {
     /// How long a task blocks in one poll. The worker commits and pauses only between polls.
     var pollTimeout: Duration { min(config[MirrorSetting.pollTimeout], .milliseconds(500)) }
 
-    /// Compiles `topics` and `topics.exclude`.
+    /// Returns the filter that the settings `topics` and `topics.exclude` define.
     func makeTopicFilter() -> NameFilter {
         NameFilter(
             include: config[MirrorSetting.topics], exclude: config[MirrorSetting.excludedTopics])
     }
 
-    /// Distributes `items` among at most `maxTasks` tasks in turn, and returns the settings of each task.
+    /// Distributes `items` round-robin among at most `maxTasks` tasks, and returns the settings of each task.
     func taskConfigs<Item>(
         for items: [Item], maxTasks: Int, assignment: ([Item]) -> [String: String]
     ) -> [[String: String]] {

@@ -32,8 +32,8 @@ struct ReplicationPolicy: Sendable {
     /// Returns true for `heartbeats` and its mirrored copies.
     func isHeartbeats(_ topic: String) -> Bool { route(of: topic).original == Self.heartbeatsTopic }
 
-    /// Returns true if the topic's records came from the cluster `alias`. Mirroring them there would form a cycle.
-    func hasPassed(through alias: String, _ topic: String) -> Bool {
+    /// Returns true if the topic's records came from the cluster `alias`, so that mirroring them there forms a cycle.
+    func wasMirrored(from alias: String, _ topic: String) -> Bool {
         let aliases = route(of: topic).aliases
         guard !aliases.isEmpty else { return false }
         // An alias may contain the separator, and then spans several parts of the name.

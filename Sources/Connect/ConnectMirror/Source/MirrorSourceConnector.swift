@@ -13,7 +13,7 @@ final class MirrorSourceConnector: SourceConnector {
     /// The task setting that lists the task's source partitions, such as `orders-0,orders-1`.
     static let assignmentSetting = "task.assigned.partitions"
 
-    /// The delay of the first periodic work, which lets the tasks start before it.
+    /// The delay before the first periodic work, which lets the tasks start first.
     private static let firstSyncDelay = Duration.seconds(1)
 
     private struct Work {
@@ -25,14 +25,14 @@ final class MirrorSourceConnector: SourceConnector {
 
     private let flow: ReplicationFlow
     private let context: any ConnectorContext
-    /// Nil until the connector has started, and if it is disabled.
+    /// The periodic work. It is nil before the connector starts, and if the connector is disabled.
     private var work: Work?
 
     init(config: Config, context: any ConnectorContext) {
         (flow, self.context) = (ReplicationFlow(config), context)
     }
 
-    /// Records of aborted transactions would otherwise be committed in the target cluster.
+    /// Exactly-once delivery needs `read_committed`. Otherwise, aborted records would be committed in the target.
     var supportsExactlyOnce: Bool {
         ClusterSettings(flow: flow, side: .source).values(.consumer)["isolation.level"]
             == "read_committed"
@@ -53,7 +53,7 @@ final class MirrorSourceConnector: SourceConnector {
         return problems
     }
 
-    /// Fails if a cluster is unavailable, so that the tasks keep their current partitions.
+    /// Finds the topics. The start fails if a cluster is unavailable, so that the tasks keep their current partitions.
     func start() throws(ConnectError) {
         let config = flow.config
         guard config[MirrorSetting.isEnabled] else { return }

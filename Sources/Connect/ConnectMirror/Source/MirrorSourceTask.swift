@@ -6,9 +6,9 @@ internal import InternalRecords
 internal import Model
 internal import Records
 
-/// The task that reads some partitions of the source cluster. The worker writes its records to the target cluster.
+/// The task that reads its assigned partitions of the source cluster. The worker writes the records to the target.
 ///
-/// The stored offset of a partition is that of its last mirrored record, as in Kafka. It also has the topic's ID,
+/// As in Kafka, the stored offset of a partition is the offset of the last mirrored record. The topic ID is stored too,
 /// because the offsets of a deleted topic do not apply to a new topic with the same name (decision 0135).
 final class MirrorSourceTask: SourceTask {
     /// The interval at which the last record of each partition gets an offset sync, in addition to each commit.
@@ -151,7 +151,7 @@ final class MirrorSourceTask: SourceTask {
         else { return }
         state.records &+= 1
         state.latency = context.currentTimeMillis &- (record.record?.timestamp ?? 0)
-        // A producer with acks=0 learns no offsets.
+        // A producer with acks=0 receives no offsets, so `downstream` is negative and no sync can be written.
         guard let syncs, downstream >= 0,
             state.selector.needsSync(upstream: upstream, downstream: downstream, lagMax: lagMax)
         else { return }
@@ -169,7 +169,7 @@ final class MirrorSourceTask: SourceTask {
         try context.workerServices().publish(metrics())
     }
 
-    /// Gives the last record of each partition an offset sync, so that a group that has read it translates exactly.
+    /// Writes an offset sync for each partition's last record, so that the offsets of caught-up groups are exact.
     private func syncLastRecords() {
         nextSync = context.uptime + Self.syncInterval
         for state in byPartition.values {
@@ -182,7 +182,7 @@ final class MirrorSourceTask: SourceTask {
 
     func stop() {
         syncLastRecords()
-        // The first call sends the waiting syncs, and the second one waits for them.
+        // The first call sends the pending syncs, and the second call waits for their acknowledgement.
         for _ in 0..<2 { syncs?.send(waiting: .milliseconds(500)) }
         consumer.close(within: .zero)
     }

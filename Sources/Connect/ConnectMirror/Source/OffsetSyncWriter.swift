@@ -12,8 +12,8 @@ struct OffsetSyncSelector {
     /// The offsets of the last record, if it has no offset sync.
     private(set) var unsynced: (upstream: Int64, downstream: Int64)?
 
-    /// Registers a mirrored record, and returns true if it needs an offset sync. That is the case for the first one,
-    /// after a gap in the source partition, after a truncation of the target partition, and after `lagMax` records.
+    /// Registers a mirrored record, and returns true if the record needs an offset sync. A sync is needed for the first
+    /// record, after a gap in the source partition, after a truncation of the target, and after `lagMax` records.
     mutating func needsSync(upstream: Int64, downstream: Int64, lagMax: Int64) -> Bool {
         let isContinuous = previous.map {
             upstream &- $0.upstream == 1 && downstream > $0.downstream
@@ -27,7 +27,7 @@ struct OffsetSyncSelector {
         return true
     }
 
-    /// Notes that the last record has an offset sync.
+    /// Records that the last mirrored record now has an offset sync.
     mutating func markSynced() {
         lastSyncedDownstream = previous?.downstream ?? 0
         unsynced = nil
@@ -37,7 +37,7 @@ struct OffsetSyncSelector {
 /// The producer of a source task's offset syncs. It never blocks the task, and a failure does not stop the task: a
 /// missing sync only makes a consumer read more records again after a failover.
 final class OffsetSyncWriter {
-    /// The number of waiting syncs above which only the latest one of each partition is kept.
+    /// The number of pending syncs above which the writer keeps only the latest sync of each partition.
     private static let pendingMax = 10_000
     private static let retryBackoff = Duration.seconds(5)
 
@@ -58,7 +58,7 @@ final class OffsetSyncWriter {
 
     func add(_ sync: OffsetSync) { pending.append(sync) }
 
-    /// Sends the waiting syncs once the cluster has acknowledged the previous ones, for which it waits up to `timeout`.
+    /// Waits up to `timeout` for the acknowledgement of the syncs in flight, and then sends the pending syncs.
     func send(waiting timeout: Duration = .zero) {
         defer { if pending.count > Self.pendingMax { keepOnlyLatest() } }
         guard context.uptime >= retryAt, !(pending.isEmpty && inFlight.isEmpty) else { return }
@@ -78,7 +78,8 @@ final class OffsetSyncWriter {
                 "offsetSyncsNotWritten",
                 ["cluster": cluster.alias, "topic": topic, "cause": "\(error)"])
             producer.take()?.close()
-            // Repeating earlier syncs would look like a rewind of the partition.
+            // Only the latest syncs are retried, because repeating older syncs would look like a rewind of the
+            // partition.
             pending = exchange(&inFlight, with: []) + pending
             keepOnlyLatest()
             retryAt = context.uptime + Self.retryBackoff

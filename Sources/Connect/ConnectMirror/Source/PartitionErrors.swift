@@ -6,7 +6,7 @@ internal import Model
 /// other partitions, and shows these errors as warnings in its status.
 struct PartitionErrors {
     private static let countMax = 20
-    /// The time after which an error counts as resolved. The consumer repeats a persistent error far more often.
+    /// The time after which an error counts as resolved. The consumer reports a persistent error far more often.
     private static let lifetime = Duration.seconds(15)
 
     private let context: any TaskContext

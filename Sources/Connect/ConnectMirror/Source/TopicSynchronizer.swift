@@ -2,7 +2,7 @@ internal import ClientRuntime
 internal import ConnectAPI
 internal import Model
 
-/// The admin work of the source connector: it creates the target topics, and copies their settings and ACLs.
+/// The part of the source connector that creates the target topics, and copies the topics' settings and ACLs.
 ///
 /// Each method returns false if a cluster rejected the work for some topic. It logs the cause and continues with the
 /// other topics.
@@ -16,11 +16,11 @@ final class TopicSynchronizer {
     private let target: MirrorCluster
     private let log: PluginLog
     private let filter: NameFilter
-    private let excludedConfigs: NameList
+    private let excludedConfigs: NamePatternList
     private let mirrorsHeartbeats: Bool
     private let copiesDefaults: Bool
-    /// The number of partitions of each source topic that exist in both clusters. Tasks copy only these partitions,
-    /// because a missing one would stall the task's other partitions.
+    /// For each source topic, the number of partitions that exist in both clusters. Tasks copy only these partitions,
+    /// because a missing target partition would stall the task's other partitions.
     private(set) var mirrored: [Identifier: Int] = [:]
 
     init(_ flow: ReplicationFlow, context: any PluginContext) throws(ConnectError) {
@@ -34,7 +34,7 @@ final class TopicSynchronizer {
 
     private func isSelected(_ topic: Identifier) throws(ConnectError) -> Bool {
         let (policy, name) = (flow.policy, topic.text)
-        guard !policy.isInternal(name), !policy.hasPassed(through: flow.targetAlias, name) else {
+        guard !policy.isInternal(name), !policy.wasMirrored(from: flow.targetAlias, name) else {
             return false
         }
         return mirrorsHeartbeats && policy.isHeartbeats(name) ? true : try filter.accepts(name)
@@ -78,7 +78,7 @@ final class TopicSynchronizer {
         return ready == wanted
     }
 
-    /// Creates the copies of source topics. Returns the partition counts of those that exist afterwards.
+    /// Creates the target topics. Returns the partition count of each source topic whose target topic now exists.
     private func createTopics(_ counts: [Identifier: Int]) throws(ConnectError) -> [Identifier: Int]
     {
         var topics: [(source: Identifier, copy: NewTopic)] = []
@@ -111,7 +111,7 @@ final class TopicSynchronizer {
 
     // MARK: Settings
 
-    /// Returns the settings of those topics that can be described.
+    /// Returns the settings of each topic, omitting the topics that the cluster does not describe.
     private func configs(of topics: [Identifier], in cluster: MirrorCluster) throws(ConnectError)
         -> [Identifier: [Entry]]
     {
@@ -141,7 +141,7 @@ final class TopicSynchronizer {
         return settings
     }
 
-    /// Changes the settings of target topics that differ from those of their source topics.
+    /// Updates each target topic whose settings differ from the settings of its source topic.
     func syncConfigs() throws(ConnectError) -> Bool {
         let originals = try configs(of: Array(mirrored.keys), in: source)
         let copies = try configs(of: originals.keys.map(flow.remoteTopic), in: target)
@@ -171,8 +171,8 @@ final class TopicSynchronizer {
 
     // MARK: ACLs
 
-    /// Copies the literal ACLs of the selected topics. Only the mirror may write to a copy, so an ACL that allows WRITE
-    /// is left out, and one that allows ALL becomes READ. As in Kafka, ACLs are never deleted.
+    /// Copies the literal ACLs of the selected topics. Only MirrorMaker may write to a target topic, so an ACL that
+    /// allows WRITE is omitted, and an ACL that allows ALL is reduced to READ. As in Kafka, ACLs are never deleted.
     func syncAcls() throws(ConnectError) -> Bool {
         guard let originals = try acls(in: source) else { return true }
         var copies: Set<AclBinding> = []
@@ -186,7 +186,7 @@ final class TopicSynchronizer {
             )
         }
         guard !copies.isEmpty, let existing = try acls(in: target) else { return true }
-        // Denials come first, so that an interrupted sync never allows more than the source cluster does.
+        // DENY ACLs are created first, so that an interrupted sync never allows more than the source cluster does.
         let missing = copies.subtracting(existing).sorted {
             $0.permission == .deny && $1.permission != .deny
         }

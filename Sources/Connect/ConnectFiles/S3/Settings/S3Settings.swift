@@ -35,11 +35,13 @@ enum S3Settings {
         case field = "RecordField"
     }
 
-    /// The smallest part of a multipart upload that S3 accepts, except for the last.
+    /// The minimum size that S3 accepts for each part of a multipart upload other than the last part.
     static let partSizeMin = 5 << 20
 
-    static let bucket = ConfigKey.string("s3.bucket.name", "The bucket.").importance(.high)
-        .require("The value is not a bucket name.", isHostLabel)
+    static let bucket = ConfigKey.string("s3.bucket.name", "The name of the S3 bucket.").importance(
+        .high
+    )
+    .require("The value is not a bucket name.", isHostLabel)
     static let region = ConfigKey.string("s3.region", default: "us-west-2", "The bucket's region.")
         .require("The value is not a region.", isHostLabel)
     static let endpoint = ConfigKey.string(
@@ -71,7 +73,7 @@ enum S3Settings {
         "The limit on a task's buffered bytes.")
     static let retriesMax = ConfigKey.int(
         "s3.part.retries", default: 10, in: 0...Int(Int32.max),
-        "The retries of a request before the task fails.")
+        "How often a request is retried before the task fails.")
     static let backoff = ConfigKey.milliseconds(
         "s3.retry.backoff.ms", default: 200,
         "The wait before the first retry. It doubles, up to one minute.")
@@ -81,7 +83,7 @@ enum S3Settings {
         "s3.compression.type", default: CompressionType.none,
         "The compression of the objects, except in AvroFormat.")
     static let compressionLevel = ConfigKey.int(
-        "s3.compression.level", default: -1, in: -1...9, "The level of gzip.")
+        "s3.compression.level", default: -1, in: -1...9, "The gzip compression level.")
     static let decimalFormat = ConfigKey<JSONConverter.DecimalFormat>.choice(
         "json.decimal.format", default: .base64,
         "Whether decimals in JSON are Base64 bytes or numbers.")
@@ -148,7 +150,7 @@ enum S3Settings {
     static let timeField = ConfigKey.string(
         "timestamp.field", default: "timestamp", "The field for RecordField.")
 
-    /// Settings of Confluent's connector whose other values would change the objects or their protection.
+    /// Settings of Confluent's connector that must keep their defaults, because other values are not implemented.
     private static let fixed: [ConfigKey<String>] = [
         .only("schema.compatibility", "NONE"), .only("store.kafka.keys", "false"),
         .only("store.kafka.headers", "false"), .only("s3.object.tagging", "false"),
@@ -184,6 +186,15 @@ enum S3Settings {
 
     /// Returns the problems that involve several settings.
     static func problems(in config: Config) -> [ConfigProblem] {
+        let kind = config[partitioner]
+        let missing = [
+            kind == .field && config[partitionFields].isEmpty ? partitionFields.name : nil,
+            kind == .time && config[partitionDuration] <= 0 ? partitionDuration.name : nil,
+            kind == .time && config[pathFormat].pattern.isEmpty ? pathFormat.name : nil,
+        ].compactMap(\.self)
+        var problems = missing.map {
+            ConfigProblem($0, "\(kind.rawValue) needs the setting \($0).")
+        }
         let language = config[locale].lowercased().prefix { $0.isLetter }
         // Text between apostrophes is literal. These letters stand for the names of months, days, eras and half-days.
         let pieces = config[pathFormat].pattern.split(
@@ -191,24 +202,12 @@ enum S3Settings {
         let hasNames = stride(from: 0, to: pieces.count, by: 2).contains { index in
             ["MMM", "E", "G", "a"].contains { pieces[index].contains($0) }
         }
-        guard config[partitioner] == .time, hasNames, !["", "en", "us"].contains(language) else {
-            return missingSettings(in: config)
+        if kind == .time, hasNames, !["", "en", "us"].contains(language) {
+            let message =
+                "The names in path.format are always English. Use numbers, or set locale=en."
+            problems.append(ConfigProblem(locale.name, message))
         }
-        let message = "The names in path.format are always English. Use numbers, or set locale=en."
-        return missingSettings(in: config) + [ConfigProblem(locale.name, message)]
-    }
-
-    /// Returns the settings that the selected partitioner needs and that are missing.
-    private static func missingSettings(in config: Config) -> [ConfigProblem] {
-        let kind = config[partitioner]
-        let missing = [
-            kind == .field && config[partitionFields].isEmpty ? partitionFields.name : nil,
-            kind == .time && config[partitionDuration] <= 0 ? partitionDuration.name : nil,
-            kind == .time && config[pathFormat].pattern.isEmpty ? pathFormat.name : nil,
-        ]
-        return missing.compactMap {
-            $0.map { ConfigProblem($0, "\(kind.rawValue) needs the setting \($0).") }
-        }
+        return problems
     }
 
     @Sendable private static func isHostLabel(_ text: String) -> Bool {
@@ -216,8 +215,8 @@ enum S3Settings {
             && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) }
     }
 
-    /// Returns a setting that selects an enum's case by the name of one of Confluent's classes. A class of another
-    /// package may behave differently, although its simple name is the same.
+    /// Returns a setting that selects an enum case by the name of one of Confluent's classes. The setting rejects a
+    /// class with the same simple name in another package, because that class may behave differently.
     private static func javaClass<Choice: RawRepresentable<String> & CaseIterable & Sendable>(
         _ name: String, default value: String? = nil, _ documentation: String
     ) -> ConfigKey<Choice> {
@@ -235,7 +234,7 @@ enum S3Settings {
             }
     }
 
-    /// Resolves backslash escapes, which Java shares with JSON.
+    /// Resolves Java's backslash escapes with the JSON parser, because JSON has the same escapes.
     private static func unescaped(_ text: String) throws(InvalidValue) -> [UInt8] {
         do { return Array((try JSONValue(parsing: "\"\(text)\"").string ?? "").utf8) } catch {
             throw InvalidValue("The value has an invalid escape or an unescaped quotation mark.")

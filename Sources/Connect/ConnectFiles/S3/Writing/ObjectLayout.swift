@@ -2,7 +2,7 @@ internal import ConnectAPI
 internal import ConnectFormats
 internal import SchemaFormats
 
-/// The names and the contents of the objects.
+/// The rules that determine the keys of the S3 objects and the encoding of the records in them.
 struct ObjectLayout {
     private enum Format {
         case avro(AvroRecordEncoder, AvroCodec)
@@ -14,9 +14,9 @@ struct ObjectLayout {
     private static let keyLengthMax = 1_024
 
     private let format: Format
-    /// The bytes after each record.
+    /// The bytes that follow each record in an object.
     let separator: [UInt8]
-    /// The level of gzip, or nil for no compression.
+    /// The gzip compression level, or nil if the objects are not compressed with gzip.
     let gzipLevel: Int32?
     private let root: String
     private let directoryDelimiter: String
@@ -56,8 +56,8 @@ struct ObjectLayout {
         fileExtension = plainExtension + (isGzip ? ".gz" : "")
     }
 
-    /// Returns the key of the object that starts with `first`. It has the topic from before any transform, because
-    /// only that topic makes the key unique.
+    /// Returns the key of the object that starts with the record `first`. The key contains the record's original topic,
+    /// because a transform could give records of different topics the same topic and offset.
     func key(startingWith first: SinkRecord, in directory: String) -> String {
         let (topic, digits) = (first.origin.topic, String(first.offset))
         let offset = String(repeating: "0", count: max(offsetWidth - digits.count, 0)) + digits
@@ -67,7 +67,7 @@ struct ObjectLayout {
         return root + [topic, directory, name].joined(separator: directoryDelimiter)
     }
 
-    /// Throws if S3 could reject the key of an object that starts with this record, which would block the partition.
+    /// Throws if an object that starts with this record could have a key too long for S3, and so block the partition.
     func checkKeyLength(of record: SinkRecord, in directory: String) throws(ConnectError) {
         let repeated =
             record.origin.topic.utf8.count + directoryDelimiter.utf8.count

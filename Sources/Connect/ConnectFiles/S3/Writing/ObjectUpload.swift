@@ -1,12 +1,13 @@
 internal import Bytes
 internal import Compression
 internal import ConnectAPI
+internal import ObjectStore
 internal import SchemaFormats
 
-/// An object that is being written. It becomes visible only when it is completed. A small object takes one request,
-/// and a large one is a multipart upload.
+/// An S3 object that is being written, and becomes visible only when it is completed. A small object is uploaded with
+/// one request, and a large object with a multipart upload.
 final class ObjectUpload {
-    /// The amount of input that is collected for one call of the compressor.
+    /// The number of uncompressed bytes that are collected before each call of the compressor.
     private static let compressionInputSize = 1 << 16
 
     /// The approximate memory use of an empty object with its key, in bytes.
@@ -14,17 +15,16 @@ final class ObjectUpload {
 
     let key: String
     private let client: SinkBucket
-    /// The compressor. It is nil without compression, and after the stream has ended.
+    /// The gzip compressor. It is nil if compression is disabled or the compressed stream has ended.
     private var gzip: GzipStream?
     private var uncompressed: [UInt8] = []
     /// The writer of an Avro file, which compresses its own blocks.
     private var container: AvroContainerWriter?
-    /// The bytes of the next part.
+    /// The bytes that will be uploaded as the next part of the object.
     private var buffer: [UInt8] = []
     private var uploadID: String?
     private var partTags: [String] = []
 
-    /// - Parameter gzipLevel: nil for no compression.
     init(key: String, gzipLevel: Int32?, container: AvroContainerWriter?, client: SinkBucket)
         throws(ConnectError)
     {
@@ -32,7 +32,7 @@ final class ObjectUpload {
         self.container = container
         self.client = client
         do { gzip = try gzipLevel.map(GzipStream.init) } catch {
-            throw ConnectError(.failed, "gzip failed: \(error).")
+            throw ConnectError(.failed, "The gzip compression of \(key) failed: \(error).")
         }
     }
 
@@ -45,51 +45,52 @@ final class ObjectUpload {
 
     /// Buffers a record and its separator, without I/O.
     func append(_ bytes: [UInt8], separator: [UInt8]) throws(ConnectError) {
-        guard container == nil else {
-            do { buffer += try container?.append(bytes) ?? [] } catch {
-                throw ConnectError(.failed, "\(error)")
-            }
-            return
-        }
-        guard gzip != nil else {
+        if container != nil {
+            do { buffer += try container?.append(bytes) ?? [] } catch { throw avroError(error) }
+        } else if gzip != nil {
+            uncompressed += bytes
+            uncompressed += separator
+            if uncompressed.count >= Self.compressionInputSize { try compress(isLast: false) }
+        } else {
             buffer += bytes
             buffer += separator
-            return
         }
-        uncompressed += bytes
-        uncompressed += separator
-        if uncompressed.count >= Self.compressionInputSize { try compress(isLast: false) }
     }
 
     /// Uploads the buffer as a part, if it has at least `size` bytes.
     func uploadPart(ifAtLeast size: Int) throws(ConnectError) {
         guard buffer.count >= size else { return }
-        let id: String
-        if let uploadID { id = uploadID } else { id = try client.createUpload(key) }
+        let id = if let uploadID { uploadID } else { try client.createUpload(key) }
         uploadID = id
-        partTags.append(
-            try client.uploadPart(key, upload: id, number: partTags.count + 1, SharedBytes(buffer)))
+        let tag = try client.perform { s3 throws(ObjectStoreError) in
+            try s3.uploadPart(key, upload: id, number: partTags.count + 1, SharedBytes(buffer))
+        }
+        partTags.append(tag)
         buffer = []
     }
 
     func complete() throws(ConnectError) {
         try compress(isLast: true)
-        do { buffer += try container?.flush() ?? [] } catch {
-            throw ConnectError(.failed, "\(error)")
-        }
+        do { buffer += try container?.flush() ?? [] } catch { throw avroError(error) }
         guard let uploadID else { return try client.putObject(key, SharedBytes(buffer)) }
         try uploadPart(ifAtLeast: 1)
-        try client.completeUpload(key, upload: uploadID, tags: partTags)
+        try client.perform { s3 throws(ObjectStoreError) in
+            try s3.completeUpload(key, upload: uploadID, tags: partTags)
+        }
     }
 
-    /// Deletes the uploaded parts.
+    /// Aborts the multipart upload, so that S3 deletes the parts that were already uploaded.
     func abort() throws(ConnectError) {
         if let uploadID { try client.abortUpload(key, upload: uploadID) }
     }
 
+    private func avroError(_ cause: any Error) -> ConnectError {
+        ConnectError(.failed, "The Avro file \(key) could not be encoded: \(cause)")
+    }
+
     private func compress(isLast: Bool) throws(ConnectError) {
         do { try gzip?.compress(uncompressed, isLast: isLast, into: &buffer) } catch {
-            throw ConnectError(.failed, "gzip failed: \(error).")
+            throw ConnectError(.failed, "The gzip compression of \(key) failed: \(error).")
         }
         uncompressed.removeAll(keepingCapacity: true)
         if isLast { gzip = nil }

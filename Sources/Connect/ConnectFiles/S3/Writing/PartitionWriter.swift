@@ -1,6 +1,6 @@
 internal import ConnectAPI
 
-/// A record with the bytes, the time and the directory that it has in S3.
+/// A sink record together with its encoded bytes, its partitioning time and its S3 directory.
 struct EncodedRecord {
     let source: SinkRecord
     let bytes: [UInt8]
@@ -8,7 +8,8 @@ struct EncodedRecord {
     var directory: String
 }
 
-/// The writer of one Kafka partition. It collects a batch of consecutive records and completes its objects together.
+/// The S3 writer for one Kafka partition. It collects consecutive records into a batch, which has one object per
+/// directory, and completes all objects of a batch together.
 ///
 /// ```
 /// no batch ─append→ open ─a rotation rule applies→ closing ─all objects are complete→ no batch
@@ -17,13 +18,13 @@ final class PartitionWriter {
     private final class Batch {
         let first: EncodedRecord
         let deadline: Int64
-        /// The last offset of a batch that the journal has. The rotation rules do not apply to such a batch.
+        /// The batch's last offset according to the journal. If it is set, the rotation rules do not apply.
         let journaledEnd: Int64?
         var lastOffset: Int64
         var (recordCount, byteCount) = (0, 0)
         var isClosing = false
-        /// The incomplete objects in the order of their creation, and their positions by directory. The keys are bytes,
-        /// because Swift considers strings equal that differ in their Unicode normalization, and S3 does not.
+        /// The incomplete objects in creation order, and their indexes by directory. Directories are compared as bytes,
+        /// because Swift treats strings that differ only in Unicode normalization as equal, and S3 does not.
         var objects: [ObjectUpload] = []
         var positions: [[UInt8]: Int] = [:]
 
@@ -40,12 +41,12 @@ final class PartitionWriter {
     private let policy: RotationPolicy
     private var journal: RotationJournal?
     private var batch: Batch?
-    /// The offset at which the open batch starts, or after which the last batch has ended.
+    /// The first offset of the open batch or, if no batch is open, the offset that follows the last batch.
     private var boundary: Int64 = 0
     /// The approximate memory use of the batch, in bytes.
     private(set) var memorySize = 0
 
-    /// Creates a writer. It reads the journal if the policy needs one.
+    /// Creates a writer, and reads the partition's journal if batch boundaries depend on the clock.
     init(
         _ partition: SinkPartition, layout: ObjectLayout, policy: RotationPolicy,
         client: SinkBucket,
@@ -59,9 +60,9 @@ final class PartitionWriter {
             key: layout.journalKey(of: partition, connector: context.connectorName), client: client)
     }
 
-    /// Returns the offset to commit, given the worker's position. It is never inside a batch.
+    /// Returns the offset to commit, given the worker's position. The offset is never inside an incomplete batch.
     ///
-    /// Returns nil while the position is before the boundary, which happens when a `put` fails after passing it.
+    /// Returns nil if the position is before `boundary`, which happens when a `put` fails after starting a new batch.
     func committableOffset(upTo position: Int64) -> Int64? {
         position < boundary ? nil : batch == nil ? position : boundary
     }
@@ -69,7 +70,7 @@ final class PartitionWriter {
     /// Whether the batch may end now without causing duplicates after a crash.
     var canRotateEarly: Bool { journal != nil && batch != nil && batch?.journaledEnd == nil }
 
-    /// Adds a record. All I/O precedes that, so the call can be repeated after a retriable error.
+    /// Appends a record to the batch. All I/O precedes the append, so the call can be repeated after a retriable error.
     func write(_ record: EncodedRecord, partitioner: inout Partitioner, now: Int64)
         throws(ConnectError)
     {
@@ -127,7 +128,7 @@ final class PartitionWriter {
         context.requestCommit()
     }
 
-    /// Frees memory by uploading parts that are smaller than `s3.part.size`. The objects remain the same.
+    /// Frees memory by uploading parts that are smaller than `s3.part.size`. The objects' contents do not change.
     func uploadSmallParts() throws(ConnectError) {
         defer { memorySize = batch?.objects.reduce(0) { $0 + $1.memorySize } ?? 0 }
         for object in batch?.objects ?? [] {
@@ -135,16 +136,16 @@ final class PartitionWriter {
         }
     }
 
-    /// Discards the batch. Its records will be consumed again.
+    /// Discards the open batch and aborts its uploads. The batch's records will be consumed again.
     func discard() {
-        // One failure ends the attempts, so that an unreachable store does not delay a rebalance.
+        // The first failure ends the loop, so that an unreachable object store does not delay a rebalance.
         do { for object in batch?.objects ?? [] { try object.abort() } } catch {
             context.log.warn("uploadNotAborted", ["partition": partition, "cause": error])
         }
         (batch, memorySize) = (nil, 0)
     }
 
-    /// Returns the current batch, or starts one with `record`.
+    /// Returns the open batch, or starts a new batch with `record`.
     private func openBatch(for record: EncodedRecord, partitioner: inout Partitioner, now: Int64)
         throws(ConnectError) -> Batch
     {
@@ -165,7 +166,7 @@ final class PartitionWriter {
     private func ends(_ batch: Batch, before next: EncodedRecord, now: Int64) -> Bool {
         // Offsets go backwards after the topic was truncated or recreated.
         if batch.recordCount > 0, next.source.offset <= batch.lastOffset { return true }
-        // An Avro file has one schema. A journaled batch meets this condition only if the converter has changed.
+        // An Avro file has one schema. Within a journaled batch, the schema changes only if the converter was changed.
         if next.source.record.value.schema != batch.first.source.record.value.schema { return true }
         if let end = batch.journaledEnd { return next.source.offset > end }
         if let interval = policy.interval, next.time &- batch.first.time >= interval { return true }

@@ -10,7 +10,7 @@ struct Partitioner {
         case time(DateFormat, duration: Int64)
     }
 
-    /// Parsing ignores trailing text, so each format precedes those that are prefixes of it.
+    /// The accepted ISO 8601 formats. Parsing ignores trailing text, so longer formats precede their prefixes.
     private static let isoFormats = [
         DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ssZ"),
         DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ss"),
@@ -30,16 +30,15 @@ struct Partitioner {
     private let rule: Rule
     private let timePath: [String]
     private let delimiter: String
-    /// The most recent time span and its directory.
-    private var latest: (start: Int64, directory: String)?
+    /// The start and the directory of the most recently used time span, which are cached to avoid formatting.
+    private var cachedSpan: (start: Int64, directory: String)?
 
     init(_ config: Config) throws(ConnectError) {
         (zone, timeSource) = (config[S3Settings.timeZone], config[S3Settings.timeSource])
         timePath = config[S3Settings.timeField].split(separator: ".").map(String.init)
-        delimiter = config[S3Settings.directoryDelimiter]
-        func calendar(_ units: [String], duration: Int64, _ delimiter: String) throws(ConnectError)
-            -> Rule
-        {
+        let delimiter = config[S3Settings.directoryDelimiter]
+        self.delimiter = delimiter
+        func calendar(_ units: [String], duration: Int64) throws(ConnectError) -> Rule {
             do {
                 return .time(
                     try DateFormat(setting: units.joined(separator: delimiter), dialect: .joda),
@@ -57,8 +56,8 @@ struct Partitioner {
             rule = .time(
                 config[S3Settings.pathFormat], duration: Int64(config[S3Settings.partitionDuration])
             )
-        case .daily: rule = try calendar(day, duration: .millisPerDay, delimiter)
-        case .hourly: rule = try calendar(day + ["'hour'=HH"], duration: 3_600_000, delimiter)
+        case .daily: rule = try calendar(day, duration: .millisPerDay)
+        case .hourly: rule = try calendar(day + ["'hour'=HH"], duration: 3_600_000)
         }
     }
 
@@ -86,12 +85,12 @@ struct Partitioner {
         case .time(let format, let duration):
             let local = time &+ zone.offset(atMillis: time)
             let start = local &- local.floorModulo(duration)
-            if let latest, latest.start == start { return latest.directory }
+            if let cachedSpan, cachedSpan.start == start { return cachedSpan.directory }
             var directory = format.format(zone.millis(fromLocal: start), in: zone)
             if !delimiter.isEmpty, directory.hasSuffix(delimiter) {
                 directory.removeLast(delimiter.count)
             }
-            latest = (start, directory)
+            cachedSpan = (start, directory)
             return directory
         }
     }
@@ -121,7 +120,7 @@ struct Partitioner {
         }
     }
 
-    /// Rejects field values that S3 would reject, or that a store with a file system would resolve to another path.
+    /// Throws for a directory that S3 would reject, or that a file-backed object store would resolve to another path.
     private static func checked(_ directory: String) throws(ConnectError) -> String {
         let segments = directory.utf8.split(separator: UInt8(ascii: "/"))
         guard !directory.utf8.contains(0),

@@ -1,32 +1,34 @@
 internal import Bytes
 internal import ConnectAPI
+internal import ObjectStore
 
-/// The recent batches of one Kafka partition, stored as a small object with one line per batch.
+/// The boundaries of a Kafka partition's recent batches, stored as a small S3 object with one line per batch.
 ///
 /// The journal only determines where a repeated batch ends. It never causes a record to be skipped.
 struct RotationJournal {
     struct Entry: Equatable {
         let firstOffset: Int64
-        /// The timestamp of the first record. It distinguishes a recreated topic.
+        /// The first record's timestamp, which distinguishes it from a record of a recreated topic at that offset.
         let firstTimestamp: Int64
         let lastOffset: Int64
-        /// The time that selected the batch's directory.
+        /// The time from which the partitioner derived the batch's directory.
         let time: Int64
     }
 
-    /// The number of batches that can be repeated exactly. The task requests a commit after each one.
+    /// The maximum number of batches in the journal. It suffices because the task requests a commit after each batch.
     private static let entriesMax = 500
 
     private let key: String
     private let client: SinkBucket
     private var entries: [Entry] = []
 
-    /// Reads the journal, which need not exist.
+    /// Reads the journal from S3. A missing object counts as an empty journal.
     init(key: String, client: SinkBucket) throws(ConnectError) {
         self.key = key
         self.client = client
-        for line in try client.object(key)?.array.split(separator: UInt8(ascii: "\n")).suffix(
-            Self.entriesMax) ?? []
+        let object = try client.perform { s3 throws(ObjectStoreError) in try s3.object(key) }
+        for line in (object?.array ?? []).split(separator: UInt8(ascii: "\n")).suffix(
+            Self.entriesMax)
         {
             let numbers = String(decoding: line, as: UTF8.self).split(separator: " ").compactMap {
                 Int64($0)
@@ -50,7 +52,7 @@ struct RotationJournal {
         }
     }
 
-    /// Stores a batch, unless it is already stored. It replaces the entries that overlap or follow it.
+    /// Writes a batch to the journal unless it is already there, and removes the entries that overlap or follow it.
     mutating func store(_ entry: Entry) throws(ConnectError) {
         guard !entries.contains(entry) else { return }
         let updated =

@@ -4,7 +4,7 @@ internal import TimeFormats
 
 /// The settings that determine when a batch ends. Times are in milliseconds.
 struct RotationPolicy {
-    /// The limit on the objects of a batch.
+    /// The maximum number of objects in one batch.
     static let objectsMax = 1_000
     /// The limit on the uncompressed bytes of a batch. It keeps an upload below S3's limit of 10,000 parts.
     static let bytesMax = 40 << 30
@@ -15,7 +15,7 @@ struct RotationPolicy {
     let interval: Int64?
     /// Whether a batch ends when the directory changes.
     let hasOneDirectory: Bool
-    /// Whether the time of a record is needed.
+    /// Whether the partitioner or `rotate.interval.ms` needs the time of each record.
     let needsTime: Bool
     /// Whether the time of a record is the time at which it is processed.
     let usesWallClock: Bool
@@ -35,7 +35,7 @@ struct RotationPolicy {
         hasOneDirectory = partitioner.isTimeBased && (interval != nil || usesWallClock)
     }
 
-    /// Whether a replay needs the journal to form the same batches.
+    /// Whether batch boundaries depend on the clock, so that a restarted task needs the journal to repeat them.
     var dependsOnClock: Bool { usesWallClock || schedule != nil }
 
     /// Returns the wall-clock time at which a batch that starts now ends even without further records.

@@ -33,56 +33,39 @@ final class SinkBucket {
         client = S3Client(store, environment: TaskEnvironment(context: context, http: http))
     }
 
-    /// Limits the time of the requests that follow. At least one request is sent.
+    /// Sets the deadline for the requests of one `put`. The first request is sent even after the deadline.
     func beginPut(until deadline: Duration) { (self.deadline, hasProgressed) = (deadline, false) }
 
     func checkAccess() throws(ConnectError) {
         do { try client.checkAccess() } catch { throw ConnectError(error) }
     }
 
-    func object(_ key: String) throws(ConnectError) -> SharedBytes? {
-        try performBeforeDeadline { () throws(ObjectStoreError) in try client.object(key) }
+    func createUpload(_ key: String) throws(ConnectError) -> String {
+        try perform { s3 throws(ObjectStoreError) in try s3.createUpload(key) }
     }
 
     func putObject(_ key: String, _ body: SharedBytes) throws(ConnectError) {
-        try performBeforeDeadline { () throws(ObjectStoreError) in try client.putObject(key, body) }
-    }
-
-    func createUpload(_ key: String) throws(ConnectError) -> String {
-        try performBeforeDeadline { () throws(ObjectStoreError) in try client.createUpload(key) }
-    }
-
-    func uploadPart(_ key: String, upload: String, number: Int, _ body: SharedBytes)
-        throws(ConnectError) -> String
-    {
-        try performBeforeDeadline { () throws(ObjectStoreError) in
-            try client.uploadPart(key, upload: upload, number: number, body)
-        }
-    }
-
-    func completeUpload(_ key: String, upload: String, tags: [String]) throws(ConnectError) {
-        try performBeforeDeadline { () throws(ObjectStoreError) in
-            try client.completeUpload(key, upload: upload, tags: tags)
-        }
+        try perform { s3 throws(ObjectStoreError) in try s3.putObject(key, body) }
     }
 
     func abortUpload(_ key: String, upload: String) throws(ConnectError) {
         do { try client.abortUpload(key, upload: upload) } catch { throw ConnectError(error) }
     }
 
-    private func performBeforeDeadline<Output>(_ request: () throws(ObjectStoreError) -> Output)
+    /// Sends a request, unless the deadline of the current `put` has passed.
+    func perform<Output>(_ request: (S3Client) throws(ObjectStoreError) -> Output)
         throws(ConnectError) -> Output
     {
         if hasProgressed, context.uptime >= deadline { throw PutRetrier.deadlineReached }
         do {
-            let output = try request()
+            let output = try request(client)
             hasProgressed = true
             return output
         } catch { throw ConnectError(error) }
     }
 }
 
-/// The clocks and the HTTP client of a task, as `S3Client` requires them.
+/// The adapter that gives `S3Client` the clocks and the HTTP client of a task.
 private struct TaskEnvironment: ObjectStoreEnvironment {
     let context: any PluginContext
     let http: InterruptibleHTTPClient

@@ -38,6 +38,10 @@ extension ByteWriter {
         ascii("\"")
     }
 
+    mutating func jsonFloat(_ text: String, isFinite: Bool) {
+        if isFinite { utf8(text) } else { jsonString(text) }
+    }
+
     mutating func jsonBase64(_ bytes: [UInt8]) {
         ascii("\"")
         utf8(SharedBytes(bytes).base64)

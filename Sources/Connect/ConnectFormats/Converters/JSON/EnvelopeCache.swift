@@ -27,7 +27,7 @@ struct EnvelopeCache {
         return latest.map { ($0.schema, bytes.dropFirst($0.prefix.count).dropLast()) }
     }
 
-    /// Stores the schema that was parsed from a valid record. Returns the instance that later records will have.
+    /// Caches the schema of a valid record. Returns the cached instance, which later records with this schema share.
     mutating func remember(_ schema: Schema, of bytes: [UInt8]) -> Schema {
         guard let prefix = Self.prefix(of: bytes) else { return schema }
         if let known = schemas[prefix] { return known }

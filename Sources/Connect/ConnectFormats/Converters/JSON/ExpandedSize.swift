@@ -2,8 +2,8 @@ package import ConnectAPI
 
 /// The size that a decoded record has once a converter or a connector writes it with its field names and defaults.
 ///
-/// Missing fields, field names and defaults repeat for each element of an array, and the scale of a decimal stands for
-/// digits. A small record could otherwise exhaust the worker's memory in a later step.
+/// Field names and defaults repeat for each element of an array, and the scale of a decimal can imply many digits.
+/// Without a limit on this size, a small record could exhaust the worker's memory in a later step.
 package struct ExpandedSize {
     private let bytesMax: Int
     private var bytes = 0

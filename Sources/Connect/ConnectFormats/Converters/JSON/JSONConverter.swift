@@ -4,7 +4,7 @@ internal import TextFormats
 
 /// The converter for JSON, with or without an envelope that holds the schema. It is Kafka's `JsonConverter`.
 public final class JSONConverter: Converter, HeaderConverter {
-    /// The encoding of decimals (KIP-481). Decoding accepts both.
+    /// The format in which the converter writes decimals (KIP-481). The converter reads both formats.
     public enum DecimalFormat: String, CaseIterable, Sendable {
         case base64 = "BASE64"
         case numeric = "NUMERIC"
@@ -21,16 +21,14 @@ public final class JSONConverter: Converter, HeaderConverter {
         "schema.content",
         "The schema of all records that a sink reads, which then have no envelope."
     ).optional()
-    private static let decimalFormat = ConfigKey<DecimalFormat>.choice(
+    static let decimalFormat = ConfigKey<DecimalFormat>.choice(
         "decimal.format", default: .base64,
         "Whether decimals are written as Base64 bytes or as numbers.")
-    private static let replacesNull = ConfigKey.boolean(
-        "replace.null.with.default", default: true,
-        "Whether the default of a field replaces a null value.")
+
     static let descriptor = PluginDescriptor(
         className: "org.apache.kafka.connect.json.JsonConverter",
         summary: "Converts values to and from JSON.",
-        config: [schemasEnabled, cacheSize, schemaContent, decimalFormat, replacesNull])
+        config: [schemasEnabled, cacheSize, schemaContent, decimalFormat, ConfigKey.replacesNull])
 
     private let schemasEnabled: Bool
     private let encoder: JSONValueEncoder
@@ -39,7 +37,7 @@ public final class JSONConverter: Converter, HeaderConverter {
     private var envelopes: EnvelopeCache
     /// The value of `schema.content`.
     private var fixedSchema: Schema?
-    /// The size of the previous record, which is the initial capacity for the next one.
+    /// The size of the previous record, which is used as the initial buffer capacity for the next record.
     private var previousSize = 0
 
     public init(
@@ -59,7 +57,7 @@ public final class JSONConverter: Converter, HeaderConverter {
     convenience init(_ config: Config) throws(ConnectError) {
         self.init(
             schemasEnabled: config[Self.schemasEnabled], decimalFormat: config[Self.decimalFormat],
-            replacesNullWithDefault: config[Self.replacesNull], cacheSize: config[Self.cacheSize])
+            replacesNullWithDefault: config[.replacesNull], cacheSize: config[Self.cacheSize])
         guard schemasEnabled, let text = config[Self.schemaContent], !text.isEmpty else { return }
         do { fixedSchema = try decoder.schema(from: Self.parse(Array(text.utf8)[...])) } catch {
             throw ConnectError(.config, "The setting schema.content is invalid. \(error.message)")
@@ -95,7 +93,7 @@ public final class JSONConverter: Converter, HeaderConverter {
         }
         if let (schema, payload) = envelopes.split(bytes) {
             let result = Result { () throws(ConnectError) in try Self.parse(payload) }
-            // Otherwise the record is parsed completely below, so that the error describes the whole record.
+            // After a failure, the whole record is parsed below, so that the error describes the whole record.
             if case .success(let json) = result { return try decoder.data(from: json, schema) }
         }
         let json = try Self.parse(bytes[...])
@@ -124,4 +122,11 @@ public final class JSONConverter: Converter, HeaderConverter {
             throw ConnectError(.data, "The data is \(error).", remedy: remedy)
         }
     }
+}
+
+extension ConfigKey<Bool> {
+    /// The setting `replace.null.with.default`, which several transforms and `JSONConverter` share (KIP-1040).
+    static let replacesNull = boolean(
+        "replace.null.with.default", default: true,
+        "Whether the default of a field replaces a null value.")
 }

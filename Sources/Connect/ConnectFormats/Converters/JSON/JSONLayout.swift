@@ -1,10 +1,10 @@
 internal import Bytes
 internal import ConnectAPI
 
-/// The JSON text that is the same for all values of a schema.
+/// The precomputed JSON fragments, such as field names, that are the same for all values of a schema.
 final class JSONLayout {
     let schema: Schema
-    /// The bytes before the payload. It is empty for a nested schema and if schemas are disabled.
+    /// The envelope bytes that precede the payload. They are empty for a nested schema and if schemas are disabled.
     let envelope: [UInt8]
     /// For each field, the bytes before its value, such as `,"id":`, and the layout of the value.
     let fields: [(prefix: SharedBytes, layout: JSONLayout)]

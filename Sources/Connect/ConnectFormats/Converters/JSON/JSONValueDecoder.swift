@@ -2,9 +2,9 @@ internal import Bytes
 internal import ConnectAPI
 internal import TextFormats
 
-/// The reader of values and schemas from parsed JSON, whose depth the parser has limited.
+/// The decoder of Connect values and schemas from parsed JSON. The JSON parser has already limited the nesting depth.
 final class JSONValueDecoder {
-    /// The length limit of a number, which Jackson also has.
+    /// The maximum length of a JSON number in characters. Jackson has the same limit.
     private static let numberLengthMax = 1_000
 
     private let replacesNull: Bool
@@ -12,7 +12,7 @@ final class JSONValueDecoder {
 
     init(replacesNull: Bool) { self.replacesNull = replacesNull }
 
-    /// Resets the limit on expansion. Call it before each record.
+    /// Resets the limit on the expanded size of a record. Call this method before decoding each record.
     func beginRecord(size: Int) { expansion = ExpandedSize(encodedBytes: size) }
 
     func data(from json: JSONValue, _ schema: Schema?) throws(ConnectError) -> SchemaAndValue {

@@ -36,18 +36,10 @@ struct JSONValueEncoder {
             writer.jsonInteger(number)
         case .float32(let number):
             try expect(.float32)
-            if number.isFinite {
-                writer.utf8(number.javaText)
-            } else {
-                writer.jsonString(number.javaText)
-            }
+            writer.jsonFloat(number.javaText, isFinite: number.isFinite)
         case .float64(let number):
             try expect(.float64)
-            if number.isFinite {
-                writer.utf8(number.javaText)
-            } else {
-                writer.jsonString(number.javaText)
-            }
+            writer.jsonFloat(number.javaText, isFinite: number.isFinite)
         case .string(let text):
             try expect(.string)
             writer.jsonString(text)

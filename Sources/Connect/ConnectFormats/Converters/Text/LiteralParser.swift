@@ -13,10 +13,10 @@ extension SchemaAndValue {
     }
 }
 
-/// The recursive descent parser of the literals that `Value.literalText` writes. Nil means that the text is not one.
+/// The parser of the literals that `Value.literalText` writes. Its methods return nil if the text is not a literal.
 private struct LiteralParser {
     private static let depthMax = 32
-    /// The length limit of a number. It bounds the time that a header can take.
+    /// The maximum length of a number in characters, which bounds the time that parsing a header can take.
     private static let numberLengthMax = 1_000
     /// The numeric types in the order in which they widen.
     private static let numbers: [Schema] = [.int8, .int16, .int32, .int64, .float32, .float64]
@@ -106,7 +106,7 @@ private struct LiteralParser {
             schema, .map(zip(keys.values, values.values).map(MapEntry.init).mergingDuplicateKeys()))
     }
 
-    /// Converts elements to their common schema, if they have one. As in Kafka, it must not be combined with nulls.
+    /// Converts the elements to their common schema, if any. As in Kafka, the result is nil if some of them are null.
     private static func unified(_ elements: [SchemaAndValue]) -> (schema: Schema?, values: [Value])?
     {
         let (values, schemas) = (

@@ -4,7 +4,7 @@ internal import Model
 internal import TextFormats
 internal import TimeFormats
 
-/// The date formats of literals. They use UTC.
+/// The formats in which dates and times are written as text. All formats use UTC.
 enum LiteralFormat {
     static let date = DateFormat(constant: "yyyy-MM-dd")
     static let time = DateFormat(constant: "HH:mm:ss.SSS'Z'")
@@ -68,8 +68,8 @@ extension Value {
         }
     }
 
-    /// Appends bytes that are equal for equal keys of a map. A dictionary of `Value`s would take quadratic time for
-    /// keys that are NaN, and for strings with many combining marks.
+    /// Appends a byte string that identifies this value as a map key. A dictionary keyed by `Value` would take
+    /// quadratic time for keys that are NaN, and for strings with many combining marks.
     fileprivate func appendIdentity(to bytes: inout [UInt8]) {
         var (text, children): (String, [Value]) = ("", [])
         switch self {

@@ -3,8 +3,8 @@ internal import RegistryClient
 package import SchemaFormats
 
 /// The format of `io.confluent.connect.avro.AvroConverter`.
-struct AvroFormat: ConnectFormat {
-    /// An Avro schema, the reader of its values, which is nil for schemaless data, and the size of that reader.
+struct AvroFormat: RegistryFormat {
+    /// An Avro schema with its value reader and the reader's node count. The reader is nil for schemaless data.
     typealias Reader = (avro: AvroSchema, values: AvroReader?, nodeCount: Int)
 
     static var type: SchemaType { .avro }
@@ -97,7 +97,7 @@ package final class AvroRecordEncoder {
 
     package init(options: AvroOptions) { self.options = options }
 
-    /// Returns the Avro schema of the values of a Connect schema, which is nil for schemaless data.
+    /// Returns the Avro schema that corresponds to a Connect schema. `schema` is nil for schemaless data.
     package func schema(for schema: Schema?) throws(ConnectError) -> AvroSchema {
         guard let schema else { return try schemaless.get() }
         return try schemas.entry(for: schema) { [options] schema throws(ConnectError) in

@@ -1,12 +1,12 @@
 package import ConnectAPI
 
-/// The settings that affect the mapping between Connect schemas and Avro, and the names that the mapping uses. Both are
-/// those of Confluent's `AvroData`.
+/// The settings and the reserved names of the mapping between Connect schemas and Avro. They are the same as in
+/// Confluent's `AvroData`.
 package struct AvroOptions: Sendable {
     static let namespace = "io.confluent.connect.avro"
     /// The name of a struct that represents a union, with one optional field for each branch.
     static let union = namespace + ".Union"
-    /// The parameter with the name of an enum. The parameters with this prefix and a dot are its symbols.
+    /// The schema parameter that holds an enum's name. Parameters with this prefix and a dot hold the enum's symbols.
     static let enumeration = namespace + ".Enum"
     static let unnamedRecord = namespace + ".ConnectDefault"
     /// The record that represents an entry of a map whose keys are not strings.
@@ -33,8 +33,8 @@ package struct AvroOptions: Sendable {
             "Whether enums are written as enums, and the fields of a union struct have full names.")
     }
 
-    var writesMetadata: Bool
-    var isEnhanced: Bool
+    let writesMetadata: Bool
+    let isEnhanced: Bool
     var scrubsNames = false
     var keepsNull = false
     var allowsOptionalMapKeys = false

@@ -2,7 +2,7 @@ internal import ConnectAPI
 internal import SchemaFormats
 internal import TextFormats
 
-/// The Connect schema of one Avro type, and the means of converting values of that type.
+/// The converter from the values of one Avro type to Connect values, together with the resulting Connect schema.
 struct AvroReader {
     indirect enum Shape {
         case scalar
@@ -116,7 +116,7 @@ struct AvroReaderBuilder {
         defaultDecoder = AvroDefaultDecoder(avro)
     }
 
-    /// - Parameter fieldDefault: The default of the field that has this type.
+    /// Returns the reader for an Avro type. `fieldDefault` is the default of the field that has this type.
     mutating func reader(
         for id: AvroTypeID, isOptional: Bool = false, fieldDefault: AvroValue? = nil, depth: Int = 0
     ) throws(ConnectError) -> AvroReader {
@@ -149,7 +149,7 @@ struct AvroReaderBuilder {
             builder.setParameter(AvroOptions.fieldDefault, "true")
         }
         var reader = AvroReader(schema: builder.build(), shape: shape)
-        // A struct contains its schema, so it cannot be the default of that schema.
+        // A struct value refers to its own schema, so a struct cannot be the default of that schema.
         if let defaultValue, builder.kind != .struct {
             try expansion.visit(depth: depth, cost: defaultValue.weight / 16)
             builder.defaultValue = try reader.value(defaultValue, &defaultExpansion)

@@ -3,8 +3,8 @@ internal import TextFormats
 
 /// The derivation of an Avro schema from a Connect schema.
 ///
-/// The attributes and their order are those of Confluent's converter. They determine the identity of a schema, so a
-/// connector that moves from a JVM worker keeps its schema IDs.
+/// The writer emits the same attributes in the same order as Confluent's converter. Both determine the identity of a
+/// schema, so a connector that moves from a JVM worker keeps its schema IDs.
 struct AvroSchemaWriter {
     private typealias Members = [JSONValue.Member]
 
@@ -55,7 +55,7 @@ struct AvroSchemaWriter {
             guard schema.isOptional else { return branches[0] }
         }
         guard schema.isOptional else { return .array(branches) }
-        // Before Avro 1.12, a default had to belong to the first branch.
+        // Before Avro 1.12, the default of a union had to belong to the union's first branch.
         return .array(schema.defaultValue.isNull ? [null] + branches : branches + [null])
     }
 
@@ -100,9 +100,9 @@ struct AvroSchemaWriter {
         let isFixed = schema.kind == .bytes && schema.parameter(AvroOptions.fixedSize) != nil
         guard schema.kind == .struct || isFixed else { return nil }
         let name = name(of: schema, default: AvroOptions.unnamedRecord)
-        // All decimals have the same name, so only one kind of them can be a fixed type.
+        // All decimal schemas share one name, so only the first decimal schema can become a named fixed type.
         if schema.logicalType != nil, let other = definitions[name],
-            other != Self.essence(of: schema)
+            other != Self.typeIdentity(of: schema)
         {
             return nil
         }
@@ -114,29 +114,29 @@ struct AvroSchemaWriter {
             guard options.scrubsNames else { return name }
             return name.dropLast(name.unqualified.count) + name.unqualified.scrubbed
         }
-        let essence = Self.essence(of: schema)
-        if let name = generatedNames[essence] { return name }
+        let typeIdentity = Self.typeIdentity(of: schema)
+        if let name = generatedNames[typeIdentity] { return name }
         generatedCounts[base, default: 0] += 1
         let name = base + (generatedCounts[base].flatMap { $0 > 1 ? String($0) : nil } ?? "")
-        generatedNames[essence] = name
+        generatedNames[typeIdentity] = name
         return name
     }
 
     /// Returns the schema without the properties that belong to the field which uses it.
-    private static func essence(of schema: Schema) -> Schema {
+    private static func typeIdentity(of schema: Schema) -> Schema {
         schema.modified {
             ($0.isOptional, $0.defaultValue, $0.doc, $0.version) = (false, .null, nil, nil)
             $0.parameters.removeAll { $0.name == AvroOptions.fieldDefault }
         }
     }
 
-    /// Returns the name of a type that is already defined. Otherwise, it records the definition and returns nil.
+    /// Returns a reference to a named type that is already defined. For a new type, records it and returns nil.
     private mutating func reference(to name: String, _ schema: Schema) throws(ConnectError)
         -> JSONValue?
     {
-        let essence = Self.essence(of: schema)
-        guard let defined = definitions.updateValue(essence, forKey: name) else { return nil }
-        guard defined == essence else {
+        let typeIdentity = Self.typeIdentity(of: schema)
+        guard let defined = definitions.updateValue(typeIdentity, forKey: name) else { return nil }
+        guard defined == typeIdentity else {
             throw ConnectError(
                 .data,
                 "The record has two different schemas with the name \(name), which Avro does not allow.",
@@ -145,7 +145,7 @@ struct AvroSchemaWriter {
         return .string(name)
     }
 
-    /// Adds the type and the name, and returns the namespace of the type.
+    /// Adds the members `type`, `name` and `namespace` of a named type, and returns the type's namespace.
     private func addHead(
         _ keyword: String, name: String, namespace: String?, to members: inout Members
     ) -> String? {
@@ -255,12 +255,7 @@ struct AvroSchemaWriter {
         case .boolean(let flag): return .bool(flag)
         case .int8, .int16, .int32, .int64, .date, .time, .timestamp:
             return .number(JSONNumber(value.underlyingInteger ?? 0))
-        case .float32(let number):
-            return JSONNumber(text: number.javaText).map(JSONValue.number)
-                ?? .string(number.javaText)
-        case .float64(let number):
-            return JSONNumber(text: number.javaText).map(JSONValue.number)
-                ?? .string(number.javaText)
+        case .float32, .float64: return JSONValue(numberText: value.javaText)
         case .string(let text): return .string(text)
         case .bytes(let bytes):
             return .string(String(String.UnicodeScalarView(bytes.map { Unicode.Scalar($0) })))

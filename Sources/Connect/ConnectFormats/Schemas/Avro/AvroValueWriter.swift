@@ -1,8 +1,8 @@
 internal import ConnectAPI
 internal import SchemaFormats
 
-/// The conversion of Connect values to an Avro schema. Fields are matched by name, so the schema need not be the one
-/// that `AvroSchemaWriter` derives.
+/// The conversion of Connect values to Avro values. Fields are matched by name, so the Avro schema may differ from the
+/// schema that `AvroSchemaWriter` derives.
 struct AvroValueWriter {
     let schema: AvroSchema
     let options: AvroOptions
@@ -83,7 +83,7 @@ struct AvroValueWriter {
                     values.append(try value(.null, nil, as: field.type))
                 }
             } catch {
-                throw error.inside(field.name)
+                throw error.inField(field.name)
             }
         }
         return .record(values)
@@ -136,7 +136,7 @@ struct AvroValueWriter {
         }
     }
 
-    /// Returns nil if the number would need rounding to have the scale of the type, or if the fixed type is larger
+    /// Encodes a decimal. Returns nil if the Avro type's scale would require rounding, or if a fixed type is larger
     /// than `BigDecimal.paddedBytesMax`.
     private func decimal(_ number: BigDecimal, as id: AvroTypeID, size: Int) -> AvroValue? {
         guard size <= BigDecimal.paddedBytesMax else { return nil }
@@ -145,7 +145,7 @@ struct AvroValueWriter {
         return number.rescaled(to: scale).map { .bytes($0.unscaledBytes(paddedTo: size)) }
     }
 
-    /// Returns the branch that has the name of the value's schema, or else the first one of the most similar type.
+    /// Returns the union branch named like the value's schema, or else the first branch of the most similar type.
     private func branch(for value: Value, _ source: Schema?, among branches: [AvroTypeID]) -> Int? {
         if branches.count == 2,
             let null = branches.firstIndex(where: { schema.kind(of: $0).keyword == "null" })

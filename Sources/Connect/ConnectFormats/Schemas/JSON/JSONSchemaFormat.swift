@@ -4,15 +4,12 @@ internal import SchemaFormats
 internal import TextFormats
 
 /// The format of `io.confluent.connect.json.JsonSchemaConverter`.
-struct JSONSchemaFormat: ConnectFormat {
+struct JSONSchemaFormat: RegistryFormat {
     /// A JSON schema, the reader of its instances, and the size of that reader.
     typealias Reader = (json: JSONSchema, values: JSONSchemaReader, nodeCount: Int)
 
     static var type: SchemaType { .json }
 
-    private static let decimalFormat = ConfigKey<JSONConverter.DecimalFormat>.choice(
-        "decimal.format", default: .base64,
-        "Whether decimals are written as Base64 bytes or as numbers.")
     private static let additionalProperties = ConfigKey.boolean(
         "object.additional.properties", default: true,
         "Whether the schema of a struct allows additional properties.")
@@ -26,7 +23,7 @@ struct JSONSchemaFormat: ConnectFormat {
         className: "io.confluent.connect.json.JsonSchemaConverter",
         summary: "Converts values to and from JSON, with a JSON Schema in a schema registry.",
         config: RegistrySettings.definition + [
-            decimalFormat, additionalProperties, optionalProperties, validates,
+            JSONConverter.decimalFormat, additionalProperties, optionalProperties, validates,
             RegistrySettings.only("generalized.sum.type.support", false),
         ])
 
@@ -41,7 +38,7 @@ struct JSONSchemaFormat: ConnectFormat {
 
     init(_ config: Config) {
         writer = JSONSchemaWriter(
-            writesDecimalsAsNumbers: config[Self.decimalFormat] == .numeric,
+            writesDecimalsAsNumbers: config[JSONConverter.decimalFormat] == .numeric,
             allowsAdditionalProperties: config[Self.additionalProperties],
             keepsNull: config[RegistrySettings.keepsNull])
         makesNonRequiredOptional = config[Self.optionalProperties]

@@ -2,7 +2,7 @@ internal import Bytes
 internal import ConnectAPI
 internal import TextFormats
 
-/// The Connect schema of one JSON Schema, and the means of converting its instances.
+/// The converter from the instances of one JSON Schema to Connect values, together with the resulting Connect schema.
 struct JSONSchemaReader {
     indirect enum Shape {
         case scalar
@@ -49,7 +49,8 @@ struct JSONSchemaReader {
         case (.properties(let readers), .object(let members)):
             return try properties(members, readers, &expansion)
         case (.union(let readers), _):
-            // Each branch examines the text or the member names of the value.
+            // Scoring examines the value's text or member names once per branch, and that work counts towards the
+            // limit.
             let names = json.members?.reduce(0) { $0 + 1 + $1.name.utf8.count / 64 } ?? 0
             let length = (json.string ?? json.number?.text)?.utf8.count ?? 0
             try expansion.add(readers.count * (1 + names + length / 64))
@@ -80,7 +81,7 @@ struct JSONSchemaReader {
         var values: [Value] = []
         for (index, reader) in readers.enumerated() {
             do { values.append(try reader.value(given[index], &expansion)) } catch {
-                throw error.inside(schema.fields[index].name)
+                throw error.inField(schema.fields[index].name)
             }
         }
         return .struct(Struct(schema, values: values))

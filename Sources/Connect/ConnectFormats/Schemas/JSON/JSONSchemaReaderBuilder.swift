@@ -18,7 +18,7 @@ struct JSONSchemaReaderBuilder {
 
     /// The referenced documents, by the name of the reference.
     private let documents: [String: JSONValue]
-    /// The same documents, for a `$ref` that is relative to another address than the name of its reference.
+    /// The referenced documents by file name, for a `$ref` whose URL differs from the name of its reference.
     private let documentsByFileName: [Substring: JSONValue]
     private let makesNonRequiredOptional: Bool
     private(set) var expansion = SchemaExpansion()
@@ -64,7 +64,7 @@ struct JSONSchemaReaderBuilder {
                 builder.defaultValue = try reader.value(json, &defaultExpansion)
                 reader.schema = builder.build()
             } catch {
-                // JSON Schema does not require a default to be valid, so an invalid one is ignored.
+                // JSON Schema does not require a default to be valid, so an invalid default is ignored.
                 return reader
             }
         }
@@ -77,7 +77,7 @@ struct JSONSchemaReaderBuilder {
             let others = (json.members ?? []).filter { $0.name != "type" }
             return types.prefix(7).map { .object(others + [.init(name: "type", value: $0)]) }
         }
-        // Next to a type, the alternatives only constrain its values.
+        // If the schema also has a `type`, then `oneOf` and `anyOf` only constrain values and do not form a union.
         return json["type"] == nil && json["properties"] == nil
             ? (json["oneOf"] ?? json["anyOf"])?.array ?? [] : []
     }

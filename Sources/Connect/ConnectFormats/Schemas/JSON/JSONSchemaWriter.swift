@@ -16,7 +16,7 @@ struct JSONSchemaWriter {
 
     // MARK: Schemas
 
-    /// - Parameter index: The position of the field that has this schema. JSON objects are unordered.
+    /// Returns the JSON Schema for a Connect schema. `index` records a field's position, as JSON objects are unordered.
     func document(for schema: Schema, index: Int? = nil) throws(ConnectError) -> JSONValue {
         var members: [JSONValue.Member] = []
         var branches: [JSONValue] = []
@@ -109,12 +109,11 @@ struct JSONSchemaWriter {
         case .boolean(let flag): return .bool(flag)
         case .int8, .int16, .int32, .int64, .date, .time, .timestamp:
             return .number(JSONNumber(value.underlyingInteger ?? 0))
-        case .float32(let number): return Self.number(number.javaText)
-        case .float64(let number): return Self.number(number.javaText)
+        case .float32, .float64: return JSONValue(numberText: value.javaText)
         case .string(let text): return .string(text)
         case .bytes(let bytes): return .string(SharedBytes(bytes).base64)
         case .decimal(var number):
-            if writesDecimalsAsNumbers { return Self.number(number.description) }
+            if writesDecimalsAsNumbers { return JSONValue(numberText: number.description) }
             if case .decimal(let scale) = schema?.logicalType {
                 guard let rescaled = number.rescaled(to: scale) else {
                     throw ConnectError(value, isNot: "a decimal with scale \(scale)")
@@ -164,8 +163,4 @@ struct JSONSchemaWriter {
         return isObject ? .object(members) : .array(pairs)
     }
 
-    /// Returns a number. As in Java, NaN and the infinities become strings.
-    private static func number(_ text: String) -> JSONValue {
-        JSONNumber(text: text).map(JSONValue.number) ?? .string(text)
-    }
 }

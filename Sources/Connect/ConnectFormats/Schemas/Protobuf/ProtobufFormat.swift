@@ -3,8 +3,8 @@ internal import RegistryClient
 internal import SchemaFormats
 
 /// The format of `io.confluent.connect.protobuf.ProtobufConverter`.
-struct ProtobufFormat: ConnectFormat {
-    /// A file, and the readers of those of its messages that have occurred.
+struct ProtobufFormat: RegistryFormat {
+    /// A .proto file, with the readers of the message types that records have used so far.
     final class Reader {
         let file: ProtobufSchema
         /// The builder is shared, so that its limits apply to all messages together.
@@ -75,8 +75,8 @@ struct ProtobufFormat: ConnectFormat {
             reader.messages[message.fullName]
             ?? Result { () throws(ConnectError) in try reader.builder.reader(for: message) }
         reader.messages[message.fullName] = result
-        let own = try result.get()
+        let values = try result.get()
         var expansion = ValueExpansion(payloadSize: payload.count)
-        return SchemaAndValue(own.schema, try own.value(.message(fields), &expansion))
+        return SchemaAndValue(values.schema, try values.value(.message(fields), &expansion))
     }
 }

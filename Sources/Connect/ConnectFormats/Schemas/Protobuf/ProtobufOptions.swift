@@ -1,14 +1,14 @@
 internal import ConnectAPI
 
-/// The settings that affect the mapping between Connect schemas and Protobuf, and the names that the mapping uses. Both
-/// are those of Confluent's `ProtobufData`.
+/// The settings and the reserved names of the mapping between Connect schemas and Protobuf. They are the same as in
+/// Confluent's `ProtobufData`.
 struct ProtobufOptions {
     static let namespace = "io.confluent.connect.protobuf"
-    /// The parameter with the number of a field.
+    /// The schema parameter that holds the Protobuf number of a field.
     static let tag = namespace + ".Tag"
-    /// The start of the name of a struct that represents a oneof.
+    /// The name prefix of a struct that represents a oneof.
     static let unionPrefix = namespace + ".Union."
-    /// The parameter with the name of an enum. The parameters with this prefix and a dot are its constants.
+    /// The schema parameter that holds an enum's name. Parameters with this prefix and a dot hold the enum's constants.
     static let enumeration = namespace + ".Enum"
     static let unnamedMessage = "ConnectDefault"
     static let precision = "connect.decimal.precision"

@@ -2,9 +2,9 @@ internal import ConnectAPI
 internal import SchemaFormats
 internal import TextFormats
 
-/// The Connect schema of one Protobuf type, and the means of converting values of that type.
+/// The converter from the values of one Protobuf type to Connect values, together with the resulting Connect schema.
 struct ProtobufReader {
-    /// The source of one field of a struct.
+    /// The Protobuf field or oneof from which one field of a Connect struct is read.
     enum Member {
         case field(ProtobufField, ProtobufReader)
         /// A oneof, as a struct of its members.
@@ -36,7 +36,7 @@ struct ProtobufReader {
         case .wrapper(let kind): converted = scalar(value.fields[1] ?? .zero(of: kind))
         case .logical: converted = try logical(value.fields, &expansion)
         case .enumeration(let type):
-            // Java's library names an unknown constant in this way.
+            // An unknown enum constant receives the same name as in Java's Protobuf library.
             let number = Int32(clamping: Self.integer(value))
             converted = .string(
                 type.name(of: number) ?? "UNKNOWN_ENUM_VALUE_\(type.name)_\(number)")
@@ -99,7 +99,7 @@ struct ProtobufReader {
     private func logical(_ fields: ProtobufValue.Fields, _ expansion: inout ValueExpansion)
         throws(ConnectError) -> Value?
     {
-        // The wide type prevents an overflow, whatever the fields contain.
+        // `Int128` prevents an overflow in the arithmetic below, whatever the fields contain.
         let parts = (1...4).map { Int128(Self.integer(fields[$0])) }
         switch schema.logicalType {
         case .decimal(let scale):
@@ -108,7 +108,7 @@ struct ProtobufReader {
                 BigDecimal(unscaledBytes: bytes.isEmpty ? [0] : bytes, scale: $0)
             }
             guard let number else { return nil }
-            // Without the option that states it, the schema's scale is only a placeholder.
+            // If the field has no option that states the scale, the schema's scale of 0 is only a placeholder.
             return try expansion.rescaled(number, to: scale)
         case .date:
             guard let year = Int32(exactly: parts[0]), (0...12).contains(parts[1]),
@@ -213,7 +213,7 @@ struct ProtobufReaderBuilder {
         return ProtobufReader(schema: builder.build(), shape: shape)
     }
 
-    /// Returns the structure of one element of a field.
+    /// Returns the Connect schema and the shape of a field's type, ignoring whether the field is repeated.
     private mutating func structure(of field: ProtobufField, depth: Int) throws(ConnectError)
         -> Structure
     {

@@ -14,7 +14,7 @@ struct ProtobufSchemaWriter {
         var lastNumber = 0
     }
 
-    /// The length limit of a name in a Protobuf schema. It ends the search for an unused name.
+    /// The maximum length of a generated type name in bytes, which bounds the search for an unused name.
     private static let nameBytesMax = 512
 
     private let options: ProtobufOptions
@@ -87,7 +87,7 @@ struct ProtobufSchemaWriter {
         let element = schema.kind == .array ? schema.valueSchema ?? schema : schema
         guard schema.kind != .array || (element.kind != .array && element.kind != .map) else {
             throw ConnectError(.data, "Protobuf cannot represent an array of arrays or maps.")
-                .inside(name)
+                .inField(name)
         }
         let isNullable =
             schema.isOptional && !isInOneof && schema.kind.isPrimitive && schema.logicalType == nil
@@ -124,11 +124,11 @@ struct ProtobufSchemaWriter {
             imports.insert("google/protobuf/wrappers")
             return "google.protobuf." + scalar.wrapper
         }
-        let essence = schema.modified {
+        let typeIdentity = schema.modified {
             ($0.isOptional, $0.defaultValue) = (false, .null)
             $0.parameters.removeAll { $0.name == ProtobufOptions.tag }
         }
-        if let name = scope.typeNames[essence] { return name }
+        if let name = scope.typeNames[typeIdentity] { return name }
         var name = name(of: schema) + (schema.kind == .map ? "Entry" : "")
         while !scope.names.insert(name).inserted {
             name += "Message"
@@ -139,7 +139,7 @@ struct ProtobufSchemaWriter {
                     remedy: "Give these schemas distinct names.")
             }
         }
-        scope.typeNames[essence] = name
+        scope.typeNames[typeIdentity] = name
         scope.declarations.append(try declaration(name, of: schema))
         return name
     }
@@ -159,7 +159,7 @@ struct ProtobufSchemaWriter {
             "enum \(name) { \(constants.map { "\($0.name.dropFirst(prefix.count)) = \($0.value); " }.joined())}"
     }
 
-    /// Returns the option that records what the field's type does not express.
+    /// Returns the option `confluent.field_meta`, with the details that the Protobuf type lacks, such as a scale.
     private mutating func metadata(of schema: Schema) -> String {
         var parameters: [(String, String)] = []
         if schema.kind == .int8 || schema.kind == .int16 {

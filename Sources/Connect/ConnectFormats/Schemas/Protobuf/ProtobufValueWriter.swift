@@ -2,8 +2,8 @@ internal import ConnectAPI
 internal import SchemaFormats
 internal import TextFormats
 
-/// The conversion of Connect values to Protobuf messages. Fields are matched by name, so the message need not be the
-/// one that `ProtobufSchemaWriter` derives.
+/// The conversion of Connect values to Protobuf messages. Fields are matched by name, so the message type may differ
+/// from the type that `ProtobufSchemaWriter` derives.
 struct ProtobufValueWriter {
     let types: ProtobufTypes
     let options: ProtobufOptions
@@ -35,7 +35,7 @@ struct ProtobufValueWriter {
                 2: .int((rest < 0 ? rest + 1_000 : rest) * 1_000_000),
             ]
         default:
-            // A registered schema can declare a message with a wrapper's name that contains itself.
+            // A registered schema could declare a recursive message with a wrapper's name, so the field must be scalar.
             guard ProtobufOptions.isWrapper(message.fullName), let field = message.field(number: 1),
                 types.message(of: field) == nil
             else {
@@ -64,7 +64,7 @@ struct ProtobufValueWriter {
                 }
                 fields[field.number] = try self.value(value, of: field)
             } catch {
-                throw error.inside(name)
+                throw error.inField(name)
             }
         }
         return fields

@@ -13,7 +13,7 @@ extension [JSONValue.Member] {
         add(name, integer.map { .number(JSONNumber($0)) })
     }
 
-    /// Appends `connect.parameters`, unless there are none.
+    /// Appends the member `connect.parameters`, unless the list of parameters is empty.
     mutating func add(parameters: [Schema.Parameter]) {
         guard !parameters.isEmpty else { return }
         add(
@@ -23,8 +23,12 @@ extension [JSONValue.Member] {
 }
 
 extension JSONValue {
-    /// An estimate of the work to convert the value. A type that is used repeatedly has its annotations converted
-    /// repeatedly.
+    /// Creates a JSON number. As in Java, NaN and the infinities become strings.
+    init(numberText text: String) {
+        self = JSONNumber(text: text).map(Self.number) ?? .string(text)
+    }
+
+    /// An estimate of the work to convert this JSON value. The work is repeated for each use of a named type.
     var weight: Int {
         switch self {
         case .array(let elements): elements.reduce(1) { $0 + $1.weight }
@@ -47,7 +51,7 @@ extension SchemaBuilder {
             })
     }
 
-    /// Sets several parameters in linear time.
+    /// Adds or replaces several schema parameters, in time that is linear in their number.
     mutating func merge(_ added: [Schema.Parameter]) {
         var positions = Dictionary(zip(parameters.map(\.name), 0...)) { first, _ in first }
         for parameter in added {

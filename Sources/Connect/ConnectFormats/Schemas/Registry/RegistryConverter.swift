@@ -3,13 +3,16 @@ internal import RegistryClient
 internal import SchemaFormats
 
 /// The mapping between Connect's data model and one schema format.
-protocol ConnectFormat {
-    /// What the format derives once from a registered schema in order to read its records.
+protocol RegistryFormat: SendableMetatype {
+    /// The state that the format derives once from a registered schema in order to read the schema's records.
     associatedtype Reader
 
     static var type: SchemaType { get }
+    static var descriptor: PluginDescriptor { get }
 
-    /// Returns the text of the schema that corresponds to a Connect schema, which is nil for schemaless data.
+    init(_ config: Config)
+
+    /// Returns the text of the schema that corresponds to a Connect schema. `schema` is nil for schemaless data.
     func schemaText(for schema: Schema?) throws(ConnectError) -> String
     /// Returns the payload for a value that is not null.
     func payload(for data: SchemaAndValue, writer: WriterSchema) throws(ConnectError) -> [UInt8]
@@ -21,7 +24,7 @@ protocol ConnectFormat {
 }
 
 /// A converter that writes a schema ID in front of each key or value, and keeps the schemas in a registry.
-final class RegistryConverter<Format: ConnectFormat>: Converter {
+final class RegistryConverter<Format: RegistryFormat>: Converter {
     private struct ReaderKey: Hashable {
         let identifier: SchemaIdentifier
         let subject: String
@@ -37,7 +40,7 @@ final class RegistryConverter<Format: ConnectFormat>: Converter {
     private let cacheSize: Int
     private var localSchemas: SchemaCache<LocalSchema>
     private var schemaless: LocalSchema?
-    /// The readers, and the failures to derive one, so that each record does not repeat that work.
+    /// The cached readers. A failure to derive a reader is cached too, so that each record does not repeat the work.
     private var readers: [ReaderKey: Result<Format.Reader, ConnectError>] = [:]
     private var cachedNodes = 0
 
@@ -144,7 +147,7 @@ extension ConnectError {
         }
     }
 
-    /// Creates the error for a schema of another format than the converter's.
+    /// Creates the error for a record whose schema has a different format than the converter expects.
     init(expected: SchemaType, found schema: AnySchema) {
         self.init(
             .data,
@@ -157,10 +160,6 @@ extension ConnectError {
         self.init(.data, "A value of the type \(value.typeName) cannot be written as \(type).")
     }
 
-    /// Returns the error with the name of an enclosing field.
-    func inside(_ field: String) -> ConnectError {
-        ConnectError(kind, "Field '\(field)': \(message)", remedy: remedy)
-    }
 }
 
 /// Runs an operation on a payload, and reports its failure as an error of one record.

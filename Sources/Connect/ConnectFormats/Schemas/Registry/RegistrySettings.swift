@@ -1,6 +1,6 @@
 internal import ConnectAPI
 
-/// The settings that all schema registry converters have. Their names are those of Confluent's converters.
+/// The settings that all schema registry converters share. They have the same names as in Confluent's converters.
 ///
 /// `RegistryClientConfiguration` and `SerializerSettings` read most of them. This table documents them, and marks the
 /// secrets.
@@ -41,7 +41,7 @@ enum RegistrySettings {
         strategy("key"), strategy("value"),
         ConfigKey.int(
             "max.retries", default: 3, in: 0...Int(Int32.max),
-            "The retries of a request to the registry."),
+            "How often a request to the registry is retried."),
         cacheSize, keepsNull,
     ]
 
@@ -53,7 +53,7 @@ enum RegistrySettings {
         )
     }
 
-    /// Returns a switch of Confluent's converter whose other value would change the data and is not supported.
+    /// Returns a Boolean setting of Confluent's converter for which only the default `value` is implemented.
     static func only(_ name: String, _ value: Bool) -> ConfigKey<Bool> {
         let reason = "Only the value \(value) is supported."
         return ConfigKey.boolean(name, default: value, reason).require(reason) { $0 == value }

@@ -6,7 +6,7 @@ struct SchemaExpansion {
     private static let depthMax = 64
     private static let nodesMax = 100_000
 
-    /// The number of nodes so far, which also measures the memory that the schema occupies.
+    /// The number of schema nodes visited so far, which also estimates the memory that the schema occupies.
     private(set) var nodes = 0
 
     mutating func visit(depth: Int, cost: Int = 1) throws(ConnectError) {
@@ -20,7 +20,7 @@ struct SchemaExpansion {
     }
 }
 
-/// The number of values to which one payload may expand. A small payload can omit the fields of many large structs.
+/// The limit on the values that one payload may expand to. A small payload can omit the fields of many large structs.
 struct ValueExpansion {
     private var remaining: Int
 
@@ -33,8 +33,8 @@ struct ValueExpansion {
         }
     }
 
-    /// Returns a decimal with the scale of its schema, or unchanged if that needs rounding. A large scale turns a
-    /// short number into many digits, and converting them takes quadratic time.
+    /// Rescales a decimal to its schema's scale, unless that needs rounding. The added digits count towards the limit,
+    /// because a large scale turns a short number into many digits, and converting them takes quadratic time.
     mutating func rescaled(_ number: BigDecimal, to scale: Int32) throws(ConnectError) -> Value {
         let added = min(max(Int(scale) - Int(number.scale), 0), BigDecimal.digitsMax)
         try add(added / 32 + added * added / 4_096)
@@ -48,12 +48,12 @@ extension Struct {
         keepsNull && field.schema.isOptional ? values[field.index] : valueOrDefault(field)
     }
 
-    /// The field that has a value, for a struct that represents a union.
+    /// The one field that is not null, if this struct represents a union.
     var selectedField: Field? { schema.fields.first { !values[$0.index].isNull } }
 }
 
 extension Value {
-    /// The number of an integer or of a date or time type.
+    /// The underlying integer of an integer, date, time or timestamp value, or nil for any other value.
     var underlyingInteger: Int64? {
         switch self {
         case .date(let number), .time(let number): Int64(number)
@@ -62,7 +62,7 @@ extension Value {
         }
     }
 
-    /// The number of a floating-point or integer type.
+    /// The value as a `Double`, or nil unless the value is a floating-point number or an integer.
     var floatingPoint: Double? {
         switch self {
         case .float32(let number): Double(number)
@@ -102,7 +102,7 @@ extension String {
         return encoded.first?.isNumber == true ? "x" + encoded : encoded
     }
 
-    /// The part after the last dot.
+    /// The name without its namespace, which is the part after the last dot.
     var unqualified: String {
         String(split(separator: ".", omittingEmptySubsequences: false).last ?? "")
     }

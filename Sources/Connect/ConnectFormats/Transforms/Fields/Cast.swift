@@ -1,7 +1,7 @@
 internal import ConnectAPI
 
 /// The transform that converts fields, or the whole key or value, to another primitive type.
-struct Cast: PartTransformation {
+struct Cast: KeyOrValueTransformation {
     private enum Target {
         case whole(Schema.Kind)
         case fields([(name: String, kind: Schema.Kind)])

@@ -1,7 +1,7 @@
 internal import ConnectAPI
 
 /// The transform that replaces a struct or a map by one of its fields.
-struct ExtractField: PartTransformation {
+struct ExtractField: KeyOrValueTransformation {
     private enum Syntax: String, CaseIterable {
         case flat = "V1"
         case nested = "V2"
@@ -26,7 +26,7 @@ struct ExtractField: PartTransformation {
         replacesNull = config[.replacesNull]
     }
 
-    /// Splits a path at its dots. A quoted name ends at a backtick that ends a segment and follows no backslash.
+    /// Splits a field path at its dots. A name in backticks ends at the first unescaped backtick that ends a segment.
     private static func steps(of path: String) throws(ConnectError) -> [String] {
         var segments = path.split(separator: ".", omittingEmptySubsequences: false)[...]
         var steps: [String] = []
@@ -69,7 +69,7 @@ struct ExtractField: PartTransformation {
 }
 
 /// The transform that wraps a value in a struct or a map with one field.
-struct HoistField: PartTransformation {
+struct HoistField: KeyOrValueTransformation {
     private static let field = ConfigKey.string(
         "field", "The name of the field that holds the value.")
     static let descriptor = PluginDescriptor(

@@ -1,13 +1,13 @@
 internal import ConnectAPI
 
 /// The transform that replaces nested structs or maps by their fields, with names such as `address.city`.
-struct Flatten: PartTransformation {
+struct Flatten: KeyOrValueTransformation {
     private static let delimiter = ConfigKey.string(
         "delimiter", default: ".", "The text between the parts of a name.")
     static let descriptor = PluginDescriptor(
         transform: "Flatten", "Flattens nested structs or maps.", [delimiter])
 
-    /// The length limit of a prefix in bytes. Each nested field repeats it, which could otherwise exhaust the memory.
+    /// The maximum length of a name prefix in bytes. Each nested field repeats the prefix, which could exhaust memory.
     private static let prefixLengthMax = 1_024
 
     private let delimiter: String
@@ -69,7 +69,7 @@ struct Flatten: PartTransformation {
         throw ConnectError(.data, "The path of a nested field exceeds \(prefixLengthMax) bytes.")
     }
 
-    /// Returns the fields that are not structs. A field inherits the optionality and the default of its parent.
+    /// Returns the leaf fields of a nested struct. A field inherits the optionality and the default of its parent.
     private static func leaves(
         of parent: Schema, prefix: String, _ delimiter: String
     ) throws(ConnectError) -> [(name: String, schema: Schema)] {

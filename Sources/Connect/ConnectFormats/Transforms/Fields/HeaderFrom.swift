@@ -1,7 +1,7 @@
 internal import ConnectAPI
 
 /// The transform that copies or moves fields into headers (KIP-145).
-struct HeaderFrom: PartTransformation {
+struct HeaderFrom: KeyOrValueTransformation {
     private enum Operation: String, CaseIterable {
         case move, copy
     }

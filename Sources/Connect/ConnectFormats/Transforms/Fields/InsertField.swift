@@ -1,7 +1,7 @@
 internal import ConnectAPI
 
 /// The transform that adds fields with the record's metadata or with a constant.
-struct InsertField: PartTransformation {
+struct InsertField: KeyOrValueTransformation {
     private enum Source: String, CaseIterable {
         case topic, partition, offset, timestamp, `static`
 

@@ -1,7 +1,7 @@
 internal import ConnectAPI
 
 /// The transform that replaces fields by zero, an empty value or a configured replacement (KIP-437).
-struct MaskField: PartTransformation {
+struct MaskField: KeyOrValueTransformation {
     private static let fields = ConfigKey.list("fields", "The fields to mask.").nonEmpty()
         .distinctNames()
     private static let replacement = ConfigKey.string(

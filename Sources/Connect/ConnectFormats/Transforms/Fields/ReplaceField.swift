@@ -1,7 +1,7 @@
 internal import ConnectAPI
 
 /// The transform that removes and renames fields.
-struct ReplaceField: PartTransformation {
+struct ReplaceField: KeyOrValueTransformation {
     private struct Rules {
         let excluded: Set<String>
         let included: Set<String>
@@ -35,7 +35,7 @@ struct ReplaceField: PartTransformation {
     init(_ config: Config) {
         let renames = Dictionary(config[Self.renames].map { ($0[0], $0[1]) }) { _, last in last }
         func names(_ key: ConfigKey<[String]>, earlier: String) -> Set<String> {
-            // Kafka 4.0 removed the earlier names. Ignoring them would expose fields that a Kafka 3 worker removed.
+            // Kafka 4.0 removed `blacklist` and `whitelist`. Ignoring them would expose fields that Kafka 3 removed.
             guard config.properties[key.name] == nil, let text = config.properties[earlier] else {
                 return Set(config[key])
             }

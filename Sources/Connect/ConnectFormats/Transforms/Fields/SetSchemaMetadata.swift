@@ -1,7 +1,7 @@
 internal import ConnectAPI
 
 /// The transform that sets the name or the version of a schema.
-struct SetSchemaMetadata: PartTransformation {
+struct SetSchemaMetadata: KeyOrValueTransformation {
     private static let name = ConfigKey.string("schema.name", "The new name of the schema.")
         .optional()
     private static let version = ConfigKey.int("schema.version", "The new version of the schema.")

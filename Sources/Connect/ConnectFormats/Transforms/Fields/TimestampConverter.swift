@@ -2,7 +2,7 @@ internal import ConnectAPI
 internal import TimeFormats
 
 /// The transform that converts between Unix times, formatted text and the logical types for dates and times, in UTC.
-struct TimestampConverter: PartTransformation {
+struct TimestampConverter: KeyOrValueTransformation {
     private enum Target: String, CaseIterable {
         case string, unix
         case date = "Date"

@@ -2,7 +2,7 @@ internal import ConnectAPI
 internal import Patterns
 internal import TimeFormats
 
-/// A pattern for topic names that remembers its results, because a task has few topics and many records.
+/// A regular expression for topic names with a cache of results, because a task has few topics and many records.
 struct TopicMatcher {
     private static let resultsMax = 10_000
 

@@ -11,7 +11,7 @@ final class ValueToKey: Transformation {
         .transformation { ValueToKey($0) })
 
     private let fields: [String]
-    /// The order of a schemaless key. It is Kafka's, so that the key has the same bytes and the same partition.
+    /// The fields of a schemaless key in Kafka's order, so that the key has the same bytes and partition as in Kafka.
     private let schemalessFields: [String]
     private let replacesNull: Bool
     private var selections = SchemaCache<FieldSelection>()

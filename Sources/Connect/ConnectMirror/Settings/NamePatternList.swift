@@ -2,7 +2,7 @@ internal import ConnectAPI
 internal import Patterns
 
 /// A list of names or regular expressions, which must match a whole name. An empty list matches nothing.
-struct NameList: Sendable {
+struct NamePatternList: Sendable {
     private let pattern: CapturingPattern?
 
     init(_ entries: [String]) throws(InvalidValue) {
@@ -24,8 +24,8 @@ struct NameList: Sendable {
 
 /// An include list and an exclude list. The exclude list takes precedence.
 struct NameFilter: Sendable {
-    let include: NameList
-    let exclude: NameList
+    let include: NamePatternList
+    let exclude: NamePatternList
 
     func accepts(_ name: String) throws(ConnectError) -> Bool {
         try exclude.matches(name) ? false : include.matches(name)

@@ -1,7 +1,7 @@
 internal import ConnectAPI
 
 /// A transform of either the key or the value. It is registered twice, as `Name$Key` and as `Name$Value`.
-protocol PartTransformation: SendableMetatype {
+protocol KeyOrValueTransformation: SendableMetatype {
     static var descriptor: PluginDescriptor { get }
 
     init(_ config: Config) throws(ConnectError)
@@ -11,7 +11,7 @@ protocol PartTransformation: SendableMetatype {
         throws(ConnectError) -> SchemaAndValue
 }
 
-extension PartTransformation {
+extension KeyOrValueTransformation {
     static var plugins: [Plugin] {
         [true, false].map { isKey in
             var variant = descriptor
@@ -19,13 +19,13 @@ extension PartTransformation {
             return Plugin(
                 variant,
                 .transformation { config throws(ConnectError) in
-                    PartAdapter(try Self(config), isKey: isKey)
+                    KeyOrValueAdapter(try Self(config), isKey: isKey)
                 })
         }
     }
 }
 
-private final class PartAdapter<Base: PartTransformation>: Transformation {
+private final class KeyOrValueAdapter<Base: KeyOrValueTransformation>: Transformation {
     private var base: Base
     private let isKey: Bool
 
@@ -51,15 +51,8 @@ extension PluginDescriptor {
     }
 }
 
-extension ConfigKey<Bool> {
-    /// The setting that several transforms share (KIP-1040).
-    static let replacesNull = boolean(
-        "replace.null.with.default", default: true,
-        "Whether the default of a field replaces a null value.")
-}
-
 extension ConfigKey<[String]> {
-    /// Returns a setting that rejects empty elements and, like Kafka, ignores repeated ones.
+    /// Returns a list setting that rejects empty elements and, like Kafka, ignores duplicates.
     func distinctNames() -> Self {
         require("The list must not have empty elements.") { !$0.contains("") }.map { names in
             var seen: Set<String> = []
