@@ -113,7 +113,7 @@ TYPE_DEFINITIONS = """
     CREATE TYPE mood AS ENUM ('sad', 'ok', 'happy'); CREATE TYPE pair AS (a int, b text);
     CREATE DOMAIN positive AS integer CHECK (VALUE > 0); CREATE DOMAIN price AS numeric(8,3);"""
 
-# PostGIS and pgvector need not be installed. Types with their names store the text that they would write.
+# PostGIS and pgvector need not be installed. The tests define text-based types with the same names instead.
 POINT = "0101000020E6100000000000000000F03F0000000000000040"
 EXTENSIONS = {
     "geometry": [POINT, "010700000000000000"],
@@ -346,7 +346,7 @@ KNOWN_DIFFERENCES = [
     r".*/c_mood__/items/optional: expected false, got true",
 ]
 
-# These members depend on the run. The comparison keeps only their type.
+# The values of these members differ between runs, so the comparison checks only their types.
 VARYING = {"version", "ts_ms", "ts_us", "ts_ns", "txId", "lsn", "__debezium.context.runId"}
 
 

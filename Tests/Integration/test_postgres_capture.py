@@ -117,7 +117,7 @@ class CaptureTestCase(WorkerTestCase):
         return [json.loads(record.value()) for record in self.reader.read(self.topic) if record.value()]
 
     def replayed(self):
-        """Returns the versions by ID that result from applying all events."""
+        """Applies all events of the topic, and returns the resulting version of each row by its ID."""
         rows = {}
         for event in self.events():
             if event["after"]:
@@ -142,7 +142,7 @@ class CaptureTestCase(WorkerTestCase):
 
 
 class Snapshots(CaptureTestCase):
-    def test_hand_over_under_concurrent_writes_has_no_gap_and_no_duplicate(self):
+    def test_switch_from_snapshot_to_stream_loses_and_repeats_no_concurrent_write(self):
         self.prepare("handover", rows=3000)
         writer = self.start_writer(4000)
         writer.wait_for_rounds()
@@ -215,7 +215,7 @@ class Snapshots(CaptureTestCase):
         self.assertEqual({event["source"]["snapshot"] for event in reads}, {"incremental"})
         self.assertEqual(len(reads), len({event["after"]["id"] for event in reads}))
 
-    def test_paused_snapshot_waits_and_its_filter_selects_rows(self):
+    def test_paused_incremental_snapshot_reads_only_the_filtered_rows_after_it_is_resumed(self):
         self.prepare(
             "pause",
             setup=ITEMS + SIGNALS,
@@ -333,7 +333,7 @@ class Streaming(CaptureTestCase):
         self.assert_no_duplicates()
         self.assertNotIn("retrying", self.status())
 
-    def test_resumes_between_rows_that_share_an_lsn(self):
+    def test_task_resumes_between_copied_rows_that_share_an_lsn(self):
         self.prepare("copied", lsn_flush_mode="manual")
         self.start_streaming()
         start = self.worker.offset("copied")["lsn_commit"]
@@ -375,7 +375,7 @@ class Streaming(CaptureTestCase):
                 self.worker.create(name, {**self.config, "snapshot.mode": "when_needed"})
                 self.assert_converges()
 
-    def test_change_that_is_older_than_the_catalog_keeps_its_values(self):
+    def test_change_keeps_its_values_if_its_table_is_altered_before_it_is_decoded(self):
         self.prepare("older", setup=ITEMS + "ALTER TABLE items ADD note text, ADD gone int;")
         self.start_streaming()
         self.stop_connector()
@@ -401,7 +401,7 @@ class Streaming(CaptureTestCase):
         self.assertIsNone(self.events()[0]["after"]["n"])
         self.assertIn("valueReplacedByNull", self.worker.log())
 
-    def test_filtered_publication_replica_identity_and_heartbeats(self):
+    def test_connector_creates_a_filtered_publication_sets_the_replica_identity_and_sends_heartbeats(self):
         self.prepare(
             "options",
             setup=ITEMS + "CREATE TABLE other (n int);",
@@ -437,7 +437,7 @@ class Streaming(CaptureTestCase):
 
 
 class Security(CaptureTestCase):
-    def test_verifies_the_servers_certificate_and_streams_over_tls(self):
+    def test_connector_verifies_the_servers_certificate_and_streams_over_tls(self):
         self.postgres.make_certificate("server", self.postgres.data)
         certificate = self.postgres.make_certificate("other", self.postgres.data)
         self.postgres.kill()
@@ -540,7 +540,7 @@ class Replication(CaptureTestCase):
 
 
 class WorkerCluster(CaptureTestCase):
-    """Three brokers, and two workers with exactly-once sources."""
+    """Tests capture on a cluster of three brokers and two workers with exactly-once sources."""
 
     brokers = 3
 
@@ -623,7 +623,7 @@ class WorkerCluster(CaptureTestCase):
         random.Random(int(os.environ.get("SEED", 1))).shuffle(victims)
         for number, victim in enumerate(victims):
             self.sql(f"ALTER TABLE items ADD extra{number} int; UPDATE items SET extra{number} = id WHERE id % 3 = 0")
-            # Each fault hits a pipeline that has recovered from the previous one.
+            # The test injects each fault only after the pipeline has recovered from the previous fault.
             eventually(lambda: [f"extra{number}"] in target.sql("SELECT attname FROM pg_attribute"), self.logs, 240)
             victim.kill()
             if victim is not self.postgres:

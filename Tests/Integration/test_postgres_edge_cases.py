@@ -78,7 +78,7 @@ class EdgeCases(CaptureTestCase):
         self.resume_connector()
         self.assertEqual({event["after"]["id"] for event in self.wait_for_events(30)}, set(range(1, 31)))
 
-    def test_normalizing_a_unicode_key_deletes_the_old_key(self):
+    def test_update_to_an_equivalent_unicode_key_emits_a_delete_for_the_old_key(self):
         self.prepare("normalize", setup="CREATE TABLE items (id text PRIMARY KEY);")
         self.start_streaming()
         self.sql(

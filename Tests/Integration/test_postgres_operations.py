@@ -1,4 +1,4 @@
-"""Tests change data capture under the mistakes and changes of a database's operators, and with earlier settings."""
+"""Tests change data capture with operator mistakes, schema changes and the settings of Debezium 1.x."""
 
 from databases import eventually
 from test_postgres_capture import ITEMS, CaptureTestCase
@@ -46,7 +46,7 @@ class Settings(CaptureTestCase):
         self.wait_for_status("match no captured table: items.")
         self.assertNotIn("captures nothing", self.status())
 
-    def test_names_each_missing_privilege_and_continues_after_it_is_granted(self):
+    def test_task_names_each_missing_privilege_and_continues_after_it_is_granted(self):
         self.prepare(
             "denied",
             rows=1,
@@ -66,7 +66,7 @@ class Settings(CaptureTestCase):
 
 
 class Tables(CaptureTestCase):
-    def test_tables_are_created_altered_renamed_and_dropped_while_the_connector_is_behind(self):
+    def test_lagging_connector_captures_tables_that_were_created_altered_renamed_and_dropped(self):
         self.prepare("altered")
         self.start_streaming()
         self.stop_connector()
@@ -109,7 +109,7 @@ class Tables(CaptureTestCase):
         self.sql("TRUNCATE items")
         self.wait_for_status("public.items was truncated", "no replica identity: public.bare", "generated column c")
 
-    def test_a_row_moves_between_partitions_that_are_routed_to_one_topic(self):
+    def test_a_row_that_moves_between_routed_partitions_has_its_events_in_one_topic(self):
         self.prepare(
             "moved",
             rows=2,
@@ -131,7 +131,7 @@ class Tables(CaptureTestCase):
 
 
 class Slots(CaptureTestCase):
-    def test_a_second_connector_with_the_same_slot_waits_and_leaves_the_publication_alone(self):
+    def test_a_second_connector_with_the_same_slot_retries_and_does_not_change_the_publication(self):
         self.prepare(
             "taken",
             setup=ITEMS + "CREATE TABLE other (id int PRIMARY KEY);",

@@ -6,7 +6,9 @@ import Testing
 @testable import ConnectDatabase
 
 @Suite struct CapturePositionTests {
-    @Test func `a position inside a transaction and a snapshot survives its offset`() throws {
+    @Test func `a position inside a transaction and a snapshot is restored from its stored offset`()
+        throws
+    {
         var position = CapturePosition()
         position.commit = LSN(100)
         position.partial = .init(transactionID: .max, lsn: LSN(90), count: 3, messageType: "UPDATE")
@@ -17,7 +19,7 @@ import Testing
     }
 
     @Test
-    func `a finished Debezium snapshot continues at the slot, and an unfinished one starts again`()
+    func `a finished Debezium snapshot continues at the slot, and an unfinished snapshot restarts`()
         throws
     {
         var offset: SourceOffset = [
@@ -29,7 +31,7 @@ import Testing
         let finished = try CapturePosition(offset)
         #expect(
             finished.commit == .zero && finished.partial == nil && finished.snapshots.isEmpty
-                && !finished.boundsSlot)
+                && !finished.ownsSlotPosition)
     }
 
     @Test func `an unfinished incremental snapshot of Debezium is requested again with its filter`()
@@ -49,7 +51,7 @@ import Testing
         }
     }
 
-    @Test func `visibility holds across the wraparound of transaction IDs`() throws {
+    @Test func `a snapshot's visibility is correct when transaction IDs wrap around`() throws {
         let snapshot = try #require(SnapshotVisibility("4294967290:4294967298:4294967295"))
         #expect([UInt32.max - 1, .max, 1, 2].map(snapshot.contains) == [true, false, true, false])
     }
@@ -80,7 +82,10 @@ import Testing
         return bytes
     }
 
-    @Test func `corrupt text of any type gives no value or one that fits the schema`() throws {
+    @Test
+    func `corrupt text of any type decodes to nil or to a value that is valid for the schema`()
+        throws
+    {
         let samples = [
             "int4": "-12", "numeric": "-1.250", "money": "-$1,000.05", "bytea": #"\x00ff"#,
             "date": "0044-03-15 BC",
@@ -128,7 +133,7 @@ import Testing
         for round in 0..<1_000 {
             let writer = EventWriter(settings)
             let decoder = ChangeDecoder(
-                settings, output: (writer, warnings), previousCommit: nil, reselector: nil
+                writer: writer, warnings: warnings, previousCommit: nil, reselector: nil
             ) {
                 try CapturedTable(
                     $0, definition: TableDefinition(),

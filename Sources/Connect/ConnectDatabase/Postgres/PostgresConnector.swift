@@ -1,12 +1,11 @@
 public import ConnectAPI
 internal import SQLClient
 
-/// The plug-ins of this module.
+/// The PostgreSQL connector and Debezium's transforms.
 public enum PostgresPlugins {
     public static let all: [Plugin] =
-        [
-            .source(PostgresConnector.self), ExtractNewRecordState.plugin, EventRouter.plugin,
-        ] + LogicalTableRouter.plugins
+        [.source(PostgresConnector.self), ExtractNewRecordState.plugin, EventRouter.plugin]
+        + LogicalTableRouter.plugins
 }
 
 /// Change data capture from PostgreSQL, with the settings, events and offsets of Debezium's connector.
@@ -27,7 +26,7 @@ final class PostgresConnector: SourceConnector {
 
     var supportsExactlyOnce: Bool { true }
 
-    /// An unreachable server is not a problem here, because the task waits for it and shows the error in its status.
+    /// Validation accepts an unreachable server, because the task retries and shows the error in its status.
     func validate() -> [ConfigProblem] {
         guard settings.problems.isEmpty else { return settings.problems }
         do {

@@ -8,10 +8,10 @@ final class PostgresSourceTask: SourceTask {
     private typealias Keys = PostgresKeys
 
     private static let pollTimeout = Duration.milliseconds(500)
-    /// The wait for more input once a batch has events. Sleeping lets the socket collect many messages for one read.
+    /// How long the task waits for more input once a batch has events, so that one socket read returns many messages.
     private static let linger = Duration.milliseconds(3)
     private static let lingersMax = 4
-    /// The limit on the database bytes of one poll, including those of ignored changes.
+    /// The maximum number of bytes that one poll reads from the database, including changes that the filters exclude.
     private static let batchBytesMax = 1 << 20
     /// The time between checks of the publication, in units of `status.update.interval.ms`. The default is a minute.
     private static let idleIntervalsPerCheck = 6
@@ -64,7 +64,7 @@ final class PostgresSourceTask: SourceTask {
             try context.interruption.cancelling(cancellation) { try fillBatch() }
             consecutiveFailures = 0
         } catch {
-            // A step changes the events and the position together, so both stay valid for the next session.
+            // A step changes the events and the position together, so a new session can resume there.
             session?.recordProgress(in: &position)
             session = nil
             guard error.isRetriable else { throw error }
@@ -90,7 +90,7 @@ final class PostgresSourceTask: SourceTask {
         while writer.records.count < batchSize, bytes < Self.batchBytesMax {
             if case .handled(let size) = try session.step(position: &position, waiting: wait) {
                 if wait > .zero { writer.now = context.currentTimeMillis }
-                // Steps without data, such as the start of a table, involve queries and must not run unchecked.
+                // A step without data, such as the start of a table, runs slow queries, so the deadline applies.
                 if session.isServerWaiting || (size == 0 && context.uptime >= deadline) { break }
                 (bytes, wait) = (bytes + size, .zero)
             } else if writer.records.isEmpty {
@@ -107,7 +107,7 @@ final class PostgresSourceTask: SourceTask {
 
     private func connect() throws -> CaptureSession {
         let session = try CaptureSession(
-            settings, output: (writer, warnings), context: context, cancellation: cancellation,
+            writer: writer, warnings: warnings, context: context, cancellation: cancellation,
             position: &position)
         context.log.info("captureStarted", ["lsn": position.commit ?? .zero])
         self.session = session
@@ -115,7 +115,7 @@ final class PostgresSourceTask: SourceTask {
         return session
     }
 
-    /// The check repeats, because tables are created, renamed and dropped without any message in the stream.
+    /// Checks the publication periodically, because the stream does not report created, renamed or dropped tables.
     private func checkPublicationIfDue(_ session: CaptureSession) throws {
         guard context.uptime >= nextPublicationCheck else { return }
         try PublicationCheck(settings: settings, catalog: session.catalog, warnings: warnings).run()
@@ -131,8 +131,8 @@ final class PostgresSourceTask: SourceTask {
         nextHeartbeat = context.uptime + heartbeatInterval
     }
 
-    /// Returns the events with the offset of their end. Without events, it occasionally returns only the offset, which
-    /// lets the server remove WAL although no captured table changes.
+    /// Returns the batch's events, followed by the current offset. If there are no events, this method periodically
+    /// returns only the offset, so that the server can remove WAL while no captured table changes.
     private func finishBatch() -> [SourceRecord] {
         let isUrgent = session?.isServerWaiting == true
         session?.isServerWaiting = false
@@ -166,7 +166,7 @@ final class PostgresSourceTask: SourceTask {
         try session?.stream?.confirm(stored)
     }
 
-    /// Sends a status update. After a connection failure, the next poll reconnects and repeats it.
+    /// Sends a status update. After a connection failure, the next poll reconnects and sends it again.
     private func updateStatus(_ send: () throws -> Void) throws(ConnectError) {
         do { try context.interruption.cancelling(cancellation, during: send) } catch {
             session = nil
@@ -179,9 +179,8 @@ final class PostgresSourceTask: SourceTask {
         session = nil
         guard settings[Keys.dropsSlot] else { return }
         do {
-            var address = settings.address
+            var address = settings.replicationAddress
             address.timeout = address.connectTimeout
-            address.postgresOptions["replication"] = "database"
             try PostgresConnection(address, cancellation: SQLCancellation())
                 .executeScript("DROP_REPLICATION_SLOT \"\(settings[Keys.slot])\" WAIT")
         } catch {

@@ -2,24 +2,24 @@ internal import ConnectAPI
 internal import SQLClient
 internal import TextFormats
 
-/// The point up to which the task has returned events. It is stored as Debezium's offset with two more members.
+/// The position up to which the task has returned events. It is stored in Debezium's offset format, with extra members.
 ///
 /// Transactions arrive in commit order, so the LSNs of changes are ordered only within a transaction. The rows of one
-/// COPY share an LSN. The position is therefore the end of the last complete transaction, and a place in the next one.
+/// COPY share an LSN. The position is therefore the end of the last complete transaction and the progress in the next.
 struct CapturePosition: Equatable {
-    /// The part of a transaction that has been returned.
+    /// The progress within a transaction whose events the task has returned only in part.
     struct Partial: Equatable {
         var transactionID: UInt32
         /// The LSN of the last returned change.
         var lsn = LSN.zero
-        /// The number of returned changes with that LSN.
+        /// The number of returned changes whose LSN is `lsn`.
         var count: Int64 = 0
-        /// The type of the last message, with Debezium's name.
+        /// Debezium's name for the type of the last pgoutput message.
         var messageType = "BEGIN"
     }
 
-    /// All transactions that committed before this LSN have been returned. It is nil until a slot exists, and zero if
-    /// only the slot knows the position.
+    /// The task has returned all transactions that committed before this LSN. The value is nil until the slot exists,
+    /// and zero if the stream must start at the slot's confirmed position.
     var commit: LSN?
     var partial: Partial?
     /// The time of the last transaction, in microseconds since 1970.
@@ -27,7 +27,7 @@ struct CapturePosition: Equatable {
     /// The snapshots that are running or waiting, in order.
     var snapshots: [SnapshotRequest] = []
     /// False if Debezium stored the offset. Debezium may advance the slot beyond its stored offset.
-    var boundsSlot = true
+    var ownsSlotPosition = true
 
     private static let countKey = "lsn_events"
     private static let snapshotsKey = "snapshot_requests"
@@ -41,18 +41,17 @@ struct CapturePosition: Equatable {
         }) {
             throw Self.invalid("\(key) is not a positive integer")
         }
-        boundsSlot = offset[Self.countKey] != nil
-        guard boundsSlot || offset["lsn"] != nil else { throw Self.invalid("it has no lsn") }
+        ownsSlotPosition = offset[Self.countKey] != nil
+        guard ownsSlotPosition || offset["lsn"] != nil else { throw Self.invalid("it has no lsn") }
         time = offset["ts_usec"]?.integer ?? 0
         let type = offset["messageType"]?.string
         let processed = LSN(offset["lsn_proc"])
         if let processed, let id = offset["txId"]?.integer, type != "COMMIT" {
-            // Debezium does not count the changes that share an LSN. Assuming one may repeat rows but cannot lose any.
+            // Debezium does not count the changes that share an LSN. A count of 1 may repeat rows, but loses no row.
             let count = offset[Self.countKey]?.integer ?? (type == "BEGIN" ? 0 : 1)
             partial = Partial(
                 transactionID: UInt32(truncatingIfNeeded: id), lsn: count == 0 ? .zero : processed,
-                count: count,
-                messageType: type ?? "INSERT")
+                count: count, messageType: type ?? "INSERT")
         }
         // An offset that a user wrote may have only `lsn`.
         let isSnapshot = offset["snapshot"].map { !$0.isNull && $0 != .boolean(false) } ?? false

@@ -1,29 +1,29 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The connections of a task, and the order in which it merges snapshots with the stream.
+/// A task's database connections, and the logic that merges snapshots into the replication stream.
 ///
-/// A snapshot's rows are written after the transactions that it contains and before all others (decision 0111). The
-/// session can be discarded after any step, and a new one continues at the same position.
+/// The session writes a snapshot's rows after the transactions that the snapshot contains and before all others
+/// (decision 0111). The task may discard the session after any step, and a new session resumes at the same position.
 final class CaptureSession {
     enum Step {
-        /// A message or a row of this size was handled.
+        /// The session has processed a replication message or a snapshot row of this size.
         case handled(bytes: Int)
-        /// Nothing arrived in time.
+        /// The server sent no data before the timeout.
         case idle
     }
 
-    /// The number of streamed transactions that are checked against a new snapshot. A transaction can appear in the WAL
-    /// before it is visible, but only while its connection is still committing.
+    /// The number of recently streamed transactions that must be visible in a new snapshot. Older transactions need
+    /// no check, because a transaction in the WAL is invisible only while its connection is still committing.
     private static let recentTransactionsMax = 8_192
     private static let snapshotRetryDelay = Duration.milliseconds(100)
     /// The SQLSTATE with which pgoutput reports a missing publication.
     private static let undefinedObjectState = "42704"
 
     let catalog: PostgresCatalog
-    /// Nil with `snapshot.mode=initial_only`.
+    /// The replication stream, or nil with `snapshot.mode=initial_only`.
     private(set) var stream: PostgresReplicationStream?
-    /// True if the server has requested a status update. During a shutdown, it waits until its WAL is confirmed.
+    /// True if the server has requested a status update, as it does while its shutdown waits for a confirmation.
     var isServerWaiting = false
 
     private let settings: PostgresSettings
@@ -38,25 +38,21 @@ final class CaptureSession {
     private var snapshotCatalog: PostgresCatalog?
     private var snapshotTables: (request: SnapshotRequest, tables: [PostgresCatalog.Table])?
     private var reader: SnapshotReader?
-    /// True once the stream has reached the place of the reader's rows.
-    private var isReaderDue = false
+    /// True once the stream has delivered all transactions that the snapshot contains, so its rows can be written.
+    private var isSnapshotDue = false
     private var nextSnapshotAttempt = Duration.zero
 
     init(
-        _ settings: PostgresSettings, output: (writer: EventWriter, warnings: TaskWarnings),
-        context: any TaskContext,
-        cancellation: SQLCancellation,
-        position: inout CapturePosition
+        writer: EventWriter, warnings: TaskWarnings, context: any TaskContext,
+        cancellation: SQLCancellation, position: inout CapturePosition
     ) throws {
-        self.settings = settings
-        (writer, warnings) = output
+        (self.writer, self.warnings, settings) = (writer, warnings, writer.settings)
         self.context = context
         self.cancellation = cancellation
-        let catalog = try PostgresCatalog(
-            settings, warnings: output.warnings, cancellation: cancellation)
+        let catalog = try PostgresCatalog(settings, warnings: warnings, cancellation: cancellation)
         self.catalog = catalog
         decoder = ChangeDecoder(
-            settings, output: output,
+            writer: writer, warnings: warnings,
             previousCommit: position.commit == .zero ? nil : position.commit,
             reselector: ColumnReselector(catalog.connection, context: context)
         ) { try catalog.capturedTable($0, definition: catalog.definition(ofTable: $0.id)) }
@@ -76,21 +72,20 @@ final class CaptureSession {
         recentTransactions = position.partial.map { [$0.transactionID] } ?? []
     }
 
-    /// Handles one row of a snapshot or one message of the stream. Waits at most `limit` for it.
+    /// Processes one snapshot row or one replication message, and waits at most `limit` for the server.
     func step(position: inout CapturePosition, waiting limit: Duration) throws -> Step {
         if reader == nil, !decoder.isInTransaction, let request = position.snapshots.first,
-            !request.isPaused,
-            context.uptime >= nextSnapshotAttempt
+            !request.isPaused, context.uptime >= nextSnapshotAttempt
         {
             do { try beginSnapshot(request, exported: nil) } catch {
                 try dropSnapshot(after: error, position: &position)
             }
         }
         if let reader,
-            isReaderDue || stream == nil
+            isSnapshotDue || stream == nil
                 || (!decoder.isInTransaction && position.commit ?? .zero >= reader.watermark)
         {
-            isReaderDue = true
+            isSnapshotDue = true
             return try readSnapshot(reader, position: &position, waiting: limit)
         }
         guard let stream else {
@@ -104,8 +99,10 @@ final class CaptureSession {
             if requestsReply { isServerWaiting = true }
         case .data(let lsn):
             var fields = PgOutputReader(message, from: PostgresReplicationStream.payloadStart)
-            if let id = try decoder.decode(&fields, at: lsn, position: &position) { began(id) }
-            // A signal has changed the request, so the transaction that was opened for it is obsolete.
+            if let id = try decoder.decode(&fields, at: lsn, position: &position) {
+                remember(transaction: id)
+            }
+            // A signal has changed the snapshot request, so the open snapshot transaction is obsolete.
             if let reader, reader.request != position.snapshots.first { try abandonSnapshot() }
         }
         return .handled(bytes: message.count)
@@ -113,7 +110,7 @@ final class CaptureSession {
 
     /// Copies the progress of the running snapshot into `position`, and shows it in the task's status.
     func recordProgress(in position: inout CapturePosition) {
-        guard let reader, isReaderDue else { return }
+        guard let reader, isSnapshotDue else { return }
         guard let progress = reader.progress else {
             context.log.info("snapshotCompleted", ["kind": reader.request.kind.rawValue])
             context.reportProgress(nil)
@@ -149,8 +146,8 @@ final class CaptureSession {
         }
     }
 
-    private func began(_ id: UInt32) {
-        if reader?.visibility.contains(id) == false { isReaderDue = true }
+    private func remember(transaction id: UInt32) {
+        if reader?.visibility.contains(id) == false { isSnapshotDue = true }
         if recentTransactions.count == 2 * Self.recentTransactionsMax {
             recentTransactions.removeFirst(Self.recentTransactionsMax)
         }
@@ -174,8 +171,7 @@ final class CaptureSession {
         return .handled(bytes: 0)
     }
 
-    /// Drops a snapshot that a signal has requested wrongly, because no restart could get past it. Rethrows any other
-    /// error.
+    /// Discards a signal's snapshot if its query is invalid, because every retry would fail. Rethrows other errors.
     private func dropSnapshot(after error: any Error, position: inout CapturePosition) throws {
         let kind = error is MissingPrivilege ? .permission : (error as? SQLError)?.kind
         guard position.snapshots.first?.kind != .initial, let kind,
@@ -199,8 +195,8 @@ final class CaptureSession {
         snapshotCatalog = connection
         let reader = try SnapshotReader(
             request, tables: tables(of: request), exported: exported, catalog: connection,
-            output: (settings, writer))
-        // The rows must not be older than an event that has already been written.
+            writer: writer)
+        // The snapshot's rows must not be older than a change event that the task has already written.
         guard recentTransactions.allSatisfy(reader.visibility.contains) else {
             nextSnapshotAttempt = context.uptime + Self.snapshotRetryDelay
             return try abandonSnapshot()
@@ -211,7 +207,7 @@ final class CaptureSession {
             return try abandonSnapshot()
         }
         recentTransactions.removeAll(keepingCapacity: true)
-        (self.reader, isReaderDue) = (reader, false)
+        (self.reader, isSnapshotDue) = (reader, false)
         try stream?.sendStatus(requestsReply: true)
     }
 
@@ -242,8 +238,7 @@ final class CaptureSession {
             usesRoots ? try catalog.publishedTables(settings[PostgresKeys.publication]) : []
         let tables = try catalog.tables().filter {
             try !(usesRoots ? $0.isPartition && !published.contains($0.name) : $0.isPartitioned)
-                && settings.captures($0.name)
-                && filter.accepts($0.name.description)
+                && settings.captures($0.name) && filter.accepts($0.name.description)
         }
         context.log.info(
             "snapshotStarted",

@@ -1,21 +1,21 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The conversion of one replication connection's pgoutput messages into events. It advances the position, and skips
-/// the changes that the position already includes.
+/// A decoder that converts the pgoutput messages of one replication connection into change events. The decoder
+/// advances the task's position, and skips the changes that the task has already returned.
 final class ChangeDecoder {
     private struct Transaction {
         var id: UInt32
         var source: EventSource
-        /// The place of the latest change in this connection's stream, which may be before the position.
+        /// The LSN of the last decoded change. After a reconnect, this LSN may be behind the task's position.
         var lsn = LSN.zero
         var count: Int64 = 0
-        /// The events so far, for `provide.transaction.metadata`.
+        /// The number of the transaction's events for each table, for `provide.transaction.metadata`.
         var eventCounts: [(table: String, count: Int64)] = []
     }
 
     private struct Table {
-        /// Nil if the filters exclude the table.
+        /// The table's schemas and conversions, or nil if the filters exclude the table.
         var captured: CapturedTable?
         var isSignalTable: Bool
     }
@@ -34,15 +34,12 @@ final class ChangeDecoder {
     private var previousCommit: LSN?
     private var (old, new) = (Tuple(), Tuple())
 
-    /// Creates a decoder. `resolve` completes a relation with the catalog's information.
+    /// Creates a decoder. The closure `resolve` looks up the types and the key of a relation in the catalog.
     init(
-        _ settings: PostgresSettings, output: (writer: EventWriter, warnings: TaskWarnings),
-        previousCommit: LSN?,
-        reselector: ColumnReselector?,
-        resolve: @escaping (Relation) throws -> CapturedTable
+        writer: EventWriter, warnings: TaskWarnings, previousCommit: LSN?,
+        reselector: ColumnReselector?, resolve: @escaping (Relation) throws -> CapturedTable
     ) {
-        self.settings = settings
-        (writer, warnings) = output
+        (self.writer, self.warnings, settings) = (writer, warnings, writer.settings)
         self.reselector = reselector
         self.previousCommit = previousCommit
         self.resolve = resolve
@@ -54,7 +51,7 @@ final class ChangeDecoder {
 
     var isInTransaction: Bool { transaction != nil }
 
-    /// Handles the message at `lsn`. Returns the ID of the transaction that it begins, if any.
+    /// Decodes the message at `lsn`. Returns the transaction ID for a BEGIN message, and nil for other messages.
     func decode(_ message: inout PgOutputReader, at lsn: LSN, position: inout CapturePosition)
         throws -> UInt32?
     {
@@ -97,7 +94,7 @@ final class ChangeDecoder {
         position.partial = CapturePosition.Partial(transactionID: id)
         position.time = time
         if describesTransactions {
-            writer.writeBoundary(id: "\(id):\(lsn.rawValue)", time: time, counts: nil)
+            writer.writeTransactionEvent(id: "\(id):\(lsn.rawValue)", time: time, counts: nil)
         }
         return id
     }
@@ -107,7 +104,7 @@ final class ChangeDecoder {
         let end = try message.lsn()
         guard let ended = transaction.take() else { throw PgOutputReader.malformed }
         if describesTransactions {
-            writer.writeBoundary(
+            writer.writeTransactionEvent(
                 id: "\(ended.id):\(end.rawValue)", time: ended.source.time,
                 counts: ended.eventCounts)
         }
@@ -122,7 +119,7 @@ final class ChangeDecoder {
     ) throws {
         guard let (id, previous, count) = transaction.map({ ($0.id, $0.lsn, $0.count) }) else {
             guard type == "M" else { throw PgOutputReader.malformed }
-            // A message outside a transaction has the LSN of its end.
+            // The LSN of a non-transactional message is the end of its WAL record, so the stream can resume there.
             try logicalMessage(
                 &message,
                 source: EventSource(time: writer.now &* 1_000, lsn: lsn, previousCommit: lsn))
@@ -161,7 +158,7 @@ final class ChangeDecoder {
             if let source = transaction?.source { try logicalMessage(&message, source: source) }
         default: throw PgOutputReader.malformed
         }
-        // A repeated change is still converted, so that the later events of its transaction keep their numbers.
+        // The decoder also converts a change that it skips, so that later events keep their `total_order`.
         if isNew { position.partial = place } else { writer.records.removeSubrange(firstRecord...) }
     }
 
@@ -170,7 +167,7 @@ final class ChangeDecoder {
         return table
     }
 
-    /// Reads `old` and `new`. Returns whether the message has an old row.
+    /// Reads the message's rows into `old` and `new`. Returns true if the message has an old row.
     private func readTuples(_ message: inout PgOutputReader, hasNew: Bool) throws -> Bool {
         let hasOld = try message.byte() != "N"
         guard hasOld || hasNew else { throw PgOutputReader.malformed }
@@ -194,7 +191,7 @@ final class ChangeDecoder {
         let before = hasOld ? try table.row(old, in: bytes, isOld: true) : nil
         guard type != "D" else { return write(.delete, to: table, rows: (before, nil)) }
         var bytes = bytes
-        // Outside REPLICA IDENTITY FULL, which has all values, an update has an old row only if it changes the key.
+        // Unless the replica identity is FULL, an update has an old row only if the update changes the key.
         let isSuperseded =
             try type == "U" && !reselect(in: table, bytes: &bytes, changesKey: hasOld)
         let after = try table.row(new, in: bytes, keepsPlaceholders: !isSuperseded)
@@ -223,10 +220,8 @@ final class ChangeDecoder {
             return true
         }
         let columns = table.relation.columns
-        let identity = zip(columns, new.cells).compactMap {
-            column, cell -> (column: String, value: String)? in
-            guard column.isInReplicaIdentity, case .text(let range) = cell else { return nil }
-            return (column.name, bytes[range].string)
+        let identity = zip(columns, new.cells).filter(\.0.isInReplicaIdentity).compactMap {
+            column, cell in cell.text(in: bytes).map { (column: column.name, value: $0) }
         }
         switch try reselector.read(
             indexes.map { columns[$0].name }, ofTable: table.relation.id, identity: identity,
@@ -272,7 +267,7 @@ final class ChangeDecoder {
             describesTransactions ? transactionBlock(counting: table.name.description) : .null
         writer.write(
             operation, to: table, rows: rows,
-            blocks: (writer.block(source, table: table.name), order), extraHeaders: headers)
+            blocks: (writer.sourceField(source, table: table.name), order), extraHeaders: headers)
     }
 
     /// Counts an event, and returns its `transaction` field.
@@ -301,11 +296,9 @@ final class ChangeDecoder {
                 ? transactionBlock(counting: "LOGICAL_DECODING_MESSAGE") : .null)
     }
 
-    /// Applies the row in `new`, whose columns are the signal's ID, type and data.
+    /// Executes the signal in `new`, which is a row of the signal table with the columns `id`, `type` and `data`.
     private func signal(in bytes: [UInt8], position: inout CapturePosition) {
-        let texts = new.cells.map {
-            if case .text(let range) = $0 { bytes[range].string } else { "" }
-        }
+        let texts = new.cells.map { $0.text(in: bytes) ?? "" }
         do throws(InvalidValue) {
             guard texts.count == 3 else {
                 throw InvalidValue("The signal table must have the columns id, type and data.")

@@ -1,15 +1,15 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The query for TOAST values that an update did not change, and that the WAL therefore lacks (decision 0133).
+/// Reads from a table the TOAST values that an update did not change, and that the WAL therefore lacks (decision 0133).
 ///
-/// The table may already have newer values. The stream then has a later event with the same values.
+/// The table may already have newer values. In that case, a later event in the stream has those newer values too.
 final class ColumnReselector {
     enum Outcome {
         case values([SQLValue])
         /// A later transaction has deleted the row or changed its key, so the stream has a delete event for it.
         case rowDeleted
-        /// The values cannot be read, for the reason in these sentences.
+        /// The query has failed. The associated text explains the cause to the user.
         case unavailable(String)
     }
 
@@ -19,7 +19,7 @@ final class ColumnReselector {
 
     private let connection: PostgresConnection
     private let context: any TaskContext
-    /// The last transaction that was checked, so that its other rows do not wait again.
+    /// The result of the last visibility check, which avoids another wait for each row of the same transaction.
     private var checked: (transactionID: UInt32, isVisible: Bool)?
 
     init(_ connection: PostgresConnection, context: any TaskContext) {

@@ -1,7 +1,7 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The queries of PostgreSQL's system catalogs, on a connection of their own.
+/// A database connection that queries PostgreSQL's system catalogs for tables, columns and types.
 final class PostgresCatalog {
     struct Table {
         var id: UInt32
@@ -13,7 +13,7 @@ final class PostgresCatalog {
         /// False if publishing the table makes its UPDATE and DELETE statements fail.
         var hasReplicaIdentity: Bool
         var estimatedRows: Int64
-        /// The top of the table's partition tree, or else the table itself.
+        /// The OID of the root of the table's partition tree, or the table's own OID if the table is not a partition.
         var rootID: UInt32
     }
 
@@ -34,7 +34,7 @@ final class PostgresCatalog {
         self.settings = settings
         self.warnings = warnings
         connection = try PostgresConnection(settings.address, cancellation: cancellation)
-        // A snapshot holds one transaction for as long as it runs. Row security would silently omit rows.
+        // Timeouts would abort a long snapshot. With row_security off, a query fails instead of omitting rows.
         try connection.executeScript(
             "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; SET row_security = off; "
                 + settings[PostgresKeys.initialStatements])
@@ -93,14 +93,13 @@ final class PostgresCatalog {
     func capturedTable(_ relation: Relation, definition: TableDefinition) throws -> CapturedTable {
         try CapturedTable(
             relation, definition: definition, types: relation.columns.map { try type($0.typeID) },
-            mapper: mapper,
-            environment: (settings, warnings))
+            mapper: mapper, environment: (settings, warnings))
     }
 
     /// Locks a table against DDL until the transaction ends. Returns false if the table has been dropped, renamed or
     /// rewritten since the transaction's snapshot, or has lost a column. The transaction may then be aborted.
     func lockIfUnchanged(_ table: Table) throws -> Bool {
-        // The rows of the catalogs belong to the snapshot, whereas the functions see the current state.
+        // The query reads the catalog tables as of the snapshot, whereas the functions return the current state.
         // has_column_privilege fails for a column that no longer exists.
         let id = Int64(table.id)
         let query: SQLStatement = """
@@ -123,7 +122,7 @@ final class PostgresCatalog {
         }
     }
 
-    /// Runs a statement that reads a table, and names the privileges that it needs if the server denies it.
+    /// Runs a statement that reads a table. If the server denies access, the error names the required privileges.
     func reading(_ table: Table, _ statement: () throws -> Void) throws {
         try settings.address.explainingPermissionErrors(in: statement) { user in
             "Run GRANT USAGE ON SCHEMA \(SQLProduct.postgres.quoted(table.name.schema)) TO \(user); "
@@ -149,7 +148,7 @@ final class PostgresCatalog {
         return try connection.row(query, count: 1)[0].lsn ?? .zero
     }
 
-    /// User types are not cached, because an enum can gain labels.
+    /// Looks up a type by its OID. Only built-in types are cached, because a user's enum can gain labels.
     private func type(_ id: UInt32, depth: Int = 0) throws -> PostgresType {
         if let type = builtInTypes[id] { return type }
         let query: SQLStatement = """
@@ -193,7 +192,7 @@ extension PostgresConnection {
         return row
     }
 
-    /// Returns the transactions whose changes the connection sees.
+    /// Returns the set of transactions whose changes are visible to this connection.
     func visibility() throws -> SnapshotVisibility {
         let text = try row("SELECT txid_current_snapshot()", count: 1)[0].text
         guard let visibility = text.flatMap(SnapshotVisibility.init) else {
@@ -204,7 +203,7 @@ extension PostgresConnection {
 
     static let unexpectedResult = ConnectError(
         .failed, "The server returned an unexpected result.",
-        remedy: "Check that it is PostgreSQL 12 or later.")
+        remedy: "Check that the server is PostgreSQL 12 or later.")
 }
 
 extension SQLValue {

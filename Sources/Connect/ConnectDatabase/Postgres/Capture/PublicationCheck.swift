@@ -1,27 +1,25 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The comparison of the filters, the tables and the publication. PostgreSQL reports no error if they disagree: the
-/// stream merely lacks the changes.
+/// A check that the publication contains every table that the connector's filters select. PostgreSQL reports no error
+/// for an unpublished table, and silently omits its changes from the replication stream.
 struct PublicationCheck {
-    private typealias Keys = PostgresKeys
-
     private static let namesMax = 10
 
     let settings: PostgresSettings
     let catalog: PostgresCatalog
     let warnings: TaskWarnings
 
-    /// Sets or removes the warnings.
+    /// Compares the filters with the catalog, and updates the warnings in the task's status.
     func run() throws {
         let tables = try catalog.tables()
         let captured = try tables.filter { try settings.captures($0.name) }
-        let unmatched = try settings[Keys.tablesIncluded].texts(
+        let unmatched = try settings[PostgresKeys.tablesIncluded].texts(
             matchingNoneOf: captured.map(\.name.description))
         if captured.isEmpty {
             warnings.set(
                 "noTableCaptured",
-                "No table of the database \(settings[Keys.database]) matches the filters, so the connector "
+                "No table of the database \(settings[PostgresKeys.database]) matches the filters, so the connector "
                     + "captures nothing. Check schema.include.list and table.include.list, whose patterns must "
                     + "match schema.table.")
         } else {
@@ -30,8 +28,8 @@ struct PublicationCheck {
                     + "schema.table. Check whether the table has been renamed or dropped."
             }
         }
-        guard settings[Keys.snapshotMode] != .initialOnly else { return }
-        let publication = settings[Keys.publication]
+        guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
+        let publication = settings[PostgresKeys.publication]
         let published = try catalog.publishedTables(publication)
         set("tablesNotPublished", names: Self.names(of: captured, missingFrom: published)) {
             "The changes of these tables are not captured, because the publication \(publication) lacks them: "
@@ -51,7 +49,7 @@ struct PublicationCheck {
         }
     }
 
-    /// Returns a list for a message, which omits the names after the first few.
+    /// Joins names for a user-facing message. The result includes at most `namesMax` names.
     static func list(_ names: [String]) -> String {
         names.prefix(namesMax).joined(separator: ", ")
             + (names.count > namesMax ? " and \(names.count - namesMax) more" : "")
@@ -61,12 +59,10 @@ struct PublicationCheck {
         warnings.set(event, names.isEmpty ? nil : text(Self.list(names)))
     }
 
-    /// The changes of a partitioned table have either its own name or those of its partitions.
+    /// Returns the unpublished tables. A partitioned table may be published either as its root or as its partitions.
     private static func names(
         of captured: [PostgresCatalog.Table], missingFrom published: Set<TableName>
-    )
-        -> [String]
-    {
+    ) -> [String] {
         let streamed = captured.filter { published.contains($0.name) }
         let viaRoot = Set(streamed.filter(\.isPartitioned).map(\.rootID))
         let viaPartitions = Set(streamed.filter(\.isPartition).map(\.rootID))

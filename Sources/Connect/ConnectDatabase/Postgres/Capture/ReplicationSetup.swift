@@ -1,7 +1,7 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The creation of the publication and the slot, and the check that the slot still has all changes after a position.
+/// Creates the publication and the replication slot, and checks that the slot still has all changes after the offset.
 struct ReplicationSetup {
     private typealias Keys = PostgresKeys
 
@@ -12,8 +12,8 @@ struct ReplicationSetup {
     private var slot: String { settings[Keys.slot] }
     private var log: PluginLog { warnings.log }
 
-    /// Throws if the slot exists and this task cannot use it. This precedes any change to the publication, which may
-    /// belong to the connector that has the slot.
+    /// Throws if the slot exists and this task cannot use it. Call this method before changing the publication,
+    /// because the publication may belong to another connector that is using the slot.
     func checkSlotIsUsable() throws {
         let query: SQLStatement = """
             SELECT plugin, database = current_database(), active_pid FROM pg_replication_slots WHERE slot_name = \(slot)
@@ -42,17 +42,15 @@ struct ReplicationSetup {
     }
 
     func connectForReplication(cancellation: SQLCancellation) throws -> PostgresConnection {
-        var address = settings.address
-        address.postgresOptions["replication"] = "database"
-        return try address.explainingPermissionErrors {
-            try PostgresConnection(address, cancellation: cancellation)
+        try settings.address.explainingPermissionErrors {
+            try PostgresConnection(settings.replicationAddress, cancellation: cancellation)
         } remedy: {
             "Run ALTER ROLE \($0) REPLICATION, or on Amazon RDS, GRANT rds_replication TO \($0)."
         }
     }
 
-    /// Creates or updates the publication. This precedes the slot's creation, because pgoutput looks the publication
-    /// up as of each change.
+    /// Creates or updates the publication. Call this method before creating the slot, because pgoutput fails on a
+    /// change that is older than the publication.
     ///
     /// - Parameter isResuming: true if the connector has an offset, so that no initial snapshot follows.
     func preparePublication(isResuming: Bool) throws {
@@ -122,8 +120,8 @@ struct ReplicationSetup {
         tables.map { "ONLY " + $0.name.sql }.joined(separator: ", ")
     }
 
-    /// Makes a publication contain `tables`. If the database has another pgoutput slot, no table is removed: its
-    /// connector may use the same publication, and would miss changes without any error.
+    /// Makes a publication contain `tables`. If the database has another pgoutput slot, this method removes no table,
+    /// because that slot's connector may use the same publication and would silently miss changes.
     private func update(publication: String, to tables: [PostgresCatalog.Table], isResuming: Bool)
         throws
     {
@@ -159,7 +157,7 @@ struct ReplicationSetup {
         return Set(try catalog.connection.rows(query, count: 1).map { $0[0].objectID })
     }
 
-    /// The statement takes an exclusive lock, so it runs only if the identity differs.
+    /// Sets a table's replica identity unless the table already has it, because ALTER TABLE takes an exclusive lock.
     private func setReplicaIdentity(_ identity: String, of table: PostgresCatalog.Table) throws {
         let query: SQLStatement = """
             SELECT CASE relreplident WHEN 'd' THEN 'DEFAULT' WHEN 'f' THEN 'FULL' WHEN 'n' THEN 'NOTHING' ELSE
@@ -173,7 +171,7 @@ struct ReplicationSetup {
             alternative: "remove replica.identity.autoset.values")
     }
 
-    /// Makes the slot and `position` agree, and creates the slot if necessary.
+    /// Checks `position` against the replication slot, and creates the slot if it does not exist.
     ///
     /// - Returns: the name of the snapshot that a new slot exports. It is valid until `replication` is used again.
     /// - Throws: a fatal error if changes after `position` are no longer available.
@@ -202,7 +200,7 @@ struct ReplicationSetup {
         }
         if let commit = position.commit { try compare(commit, withSlot: confirmed, &position) }
         position.commit = max(position.commit ?? .zero, confirmed)
-        position.boundsSlot = true
+        position.ownsSlotPosition = true
         return nil
     }
 
@@ -215,7 +213,7 @@ struct ReplicationSetup {
                 &position)
         } else if commit != .zero, confirmed > commit {
             let strategy = settings[Keys.mismatchStrategy]
-            if strategy == .trustOffset || (strategy == nil && position.boundsSlot) {
+            if strategy == .trustOffset || (strategy == nil && position.ownsSlotPosition) {
                 try handleGap(
                     "The replication slot \(slot) is at \(confirmed), ahead of the offset \(commit)",
                     &position)
@@ -225,7 +223,7 @@ struct ReplicationSetup {
         }
     }
 
-    /// Starts again if the settings allow that, and otherwise throws.
+    /// Handles lost changes: resets `position` if the settings allow capture to start again, and otherwise throws.
     private func handleGap(_ cause: String, _ position: inout CapturePosition) throws {
         let mode = settings[Keys.snapshotMode]
         let takesSnapshot = mode == .whenNeeded || mode == .always || position.commit == nil
@@ -265,16 +263,9 @@ struct ReplicationSetup {
     func startStream(on replication: PostgresConnection, from start: LSN) throws
         -> PostgresReplicationStream
     {
-        var options = [
-            (name: "proto_version", value: "1"),
-            (
-                name: "publication_names",
-                value: SQLProduct.postgres.quoted(settings[Keys.publication])
-            ),
-        ]
-        if replication.serverVersion >= 140_000 {
-            options.append((name: "messages", value: "true"))
-        }
+        let publication = SQLProduct.postgres.quoted(settings[Keys.publication])
+        var options = [(name: "proto_version", value: "1"), ("publication_names", publication)]
+        if replication.serverVersion >= 140_000 { options.append(("messages", "true")) }
         for pair in settings[Keys.streamParameters].split(separator: ";") {
             let name = pair.prefix { $0 != "=" }
             options.append((name: String(name), value: String(pair.dropFirst(name.count + 1))))

@@ -4,7 +4,7 @@ internal import SQLClient
 struct SnapshotQuery {
     private let source: String
     private let condition: String?
-    /// The columns of a configured query, or nil if the snapshot reads the table itself.
+    /// The columns that the user's custom query returns, or nil if the snapshot reads the table directly.
     private let provided: Set<String>?
 
     init(
@@ -27,7 +27,7 @@ struct SnapshotQuery {
 
     func provides(_ column: String) -> Bool { provided?.contains(column) ?? true }
 
-    /// Returns a COPY statement for the rows from the key `start` on. It ignores a key that does not fit `order`.
+    /// Returns a COPY statement that begins at the key `start`, or at the first row if `start` does not match `order`.
     func copy(columns: [String], order: [String], from start: [String], limit: Int?) -> String {
         let product = SQLProduct.postgres
         let list = columns.map { provides($0) ? product.quoted($0) : "NULL" } + ["''"]
@@ -45,6 +45,6 @@ struct SnapshotQuery {
 }
 
 extension PostgresCatalog.Table {
-    /// The table in a FROM clause. Tables that inherit from it have their own events, so they are left out.
+    /// The table's name for a FROM clause. `ONLY` excludes inheriting tables, which have their own events.
     var relationSQL: String { (isPartitioned ? "" : "ONLY ") + name.sql }
 }

@@ -3,27 +3,27 @@ internal import SQLClient
 
 /// One read-only transaction that reads the remaining rows of a snapshot, or one chunk of an incremental snapshot.
 ///
-/// It holds one row back, to mark the last row of each table and to report where a restart must continue.
+/// The reader reads one row ahead, to mark a table's last row and to report the key at which a restart resumes.
 final class SnapshotReader {
     enum Step {
-        /// A row of this size was read.
+        /// The reader has read a row of this size.
         case row(bytes: Int)
         case waiting
         /// The chunk or the whole snapshot has been read, and the transaction has ended.
         case finished
     }
 
-    /// A table that is being read.
+    /// The state of the COPY statement that reads one table.
     private final class Scan {
         let table: CapturedTable
-        /// The positions in tuples of the columns by which the rows are ordered.
+        /// The tuple indexes of the columns by which the query sorts the rows.
         let keyIndexes: [Int]
         /// The number of rows after which the chunk ends.
         var limit: Int?
         /// The names and types of the key's columns, for `SnapshotRequest.Cursor`.
         var keyColumns: [String] = []
         var count = 0
-        /// The `source` field, which is the same for most rows.
+        /// The cached `source` field of the events, which is the same for most rows.
         var block: (marker: SnapshotMarker, value: Value)?
 
         init(table: CapturedTable, keyIndexes: [Int]) {
@@ -42,9 +42,9 @@ final class SnapshotReader {
     }
 
     let visibility: SnapshotVisibility
-    /// The stream has delivered every transaction of `visibility` once it has reached this position.
+    /// The LSN by which the replication stream has delivered every transaction that this snapshot contains.
     let watermark: LSN
-    /// The request as it was when the transaction began.
+    /// The snapshot request at the time when the transaction began.
     let request: SnapshotRequest
     /// The estimated number of rows of the whole snapshot.
     let estimatedRows: Int64
@@ -65,12 +65,11 @@ final class SnapshotReader {
     /// - Parameter tables: the tables of the request, in the order of their names.
     init(
         _ request: SnapshotRequest, tables: [PostgresCatalog.Table],
-        exported: (name: String, lsn: LSN)?,
-        catalog: PostgresCatalog, output: (settings: PostgresSettings, writer: EventWriter)
+        exported: (name: String, lsn: LSN)?, catalog: PostgresCatalog, writer: EventWriter
     ) throws {
         self.request = request
         self.catalog = catalog
-        (settings, writer) = output
+        (self.writer, settings) = (writer, writer.settings)
         rows = request.rows
         firstTable = tables.first?.name
         estimatedRows = tables.reduce(0) { $0 + $1.estimatedRows }
@@ -86,26 +85,20 @@ final class SnapshotReader {
             time: writer.now &* 1_000, transactionID: visibility.next, lsn: watermark)
     }
 
-    /// Locks the tables that this transaction reads. Returns one that DDL has changed since the transaction began, if
-    /// there is any. The transaction is then unusable, because a rewritten table appears empty in it.
+    /// Locks the tables that this transaction reads. Returns the first table that DDL has changed since the transaction
+    /// began. The transaction is unusable in that case, because a rewritten table appears empty to it.
     func lockTables() throws -> TableName? {
         try remaining.prefix(request.kind == .incremental ? 1 : .max).first {
             try !catalog.lockIfUnchanged($0)
         }?.name
     }
 
-    /// The request with the progress up to the last written event, or nil if no rows remain.
+    /// The snapshot request with its cursor after the last written event, or nil if no rows remain.
     var progress: SnapshotRequest? {
         var progress = request
         progress.rows = rows
         if let scan = held.scan {
-            let key = scan.keyIndexes.map {
-                if case .text(let range) = held.tuple.cells[$0] {
-                    held.bytes[range].string
-                } else {
-                    ""
-                }
-            }
+            let key = scan.keyIndexes.map { held.tuple.cells[$0].text(in: held.bytes) ?? "" }
             progress.cursor = SnapshotRequest.Cursor(
                 table: scan.table.name, key: key, keyColumns: scan.keyColumns)
         } else if let name = scan?.table.name ?? remaining.first?.name {
@@ -118,7 +111,7 @@ final class SnapshotReader {
         return progress
     }
 
-    /// Reads one row and writes the event of the previous one. Waits at most `limit` for the server.
+    /// Reads one row and writes the event of the previous row. Waits at most `limit` for the server.
     func step(waiting limit: Duration) throws -> Step {
         guard let scan else { return try startNextTable() }
         switch try catalog.connection.readCopyData(into: &incoming.bytes, waiting: limit) {
@@ -155,7 +148,7 @@ final class SnapshotReader {
             }
         if scan.block?.marker != marker {
             source.marker = marker
-            scan.block = (marker, writer.block(source, table: scan.table.name))
+            scan.block = (marker, writer.sourceField(source, table: scan.table.name))
         }
         let row = try scan.table.row(held.tuple, in: held.bytes)
         writer.write(
@@ -164,7 +157,7 @@ final class SnapshotReader {
         held.scan = nil
     }
 
-    /// A full chunk has one row more than it writes, which is the start of the next chunk.
+    /// Commits the transaction. After a full chunk, the held row is not written, because it begins the next chunk.
     private func finish(writesHeldRow: Bool) throws -> Step {
         if writesHeldRow { try writeHeldRow(ending: .last) }
         try catalog.connection.executeScript("COMMIT")

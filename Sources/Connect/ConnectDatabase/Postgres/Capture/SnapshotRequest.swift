@@ -1,21 +1,21 @@
 internal import ConnectAPI
 internal import TextFormats
 
-/// A snapshot that is running or waiting, and its progress. It reads its tables in the order of their names.
+/// A snapshot that is running or waiting, and its progress. A snapshot reads its tables in name order.
 struct SnapshotRequest: Equatable {
     enum Kind: String {
-        /// The snapshot of `snapshot.mode`.
+        /// The snapshot that the task takes at its start, as `snapshot.mode` specifies.
         case initial
-        /// A snapshot that a signal requested, during which the stream waits.
+        /// A snapshot that a signal has requested, and that suspends streaming until the snapshot is complete.
         case blocking
-        /// A snapshot that a signal requested, which alternates with the stream.
+        /// A snapshot that a signal has requested, and that reads chunks of rows between streamed transactions.
         case incremental
     }
 
-    /// The next row to read.
+    /// The table and the key of the next row that the snapshot reads.
     struct Cursor: Equatable {
         var table: TableName
-        /// The row's key in text format, or nothing for the start of the table.
+        /// The row's key in text format, or an empty array for the start of the table.
         var key: [String] = []
         /// The name and the type ID of each column of the key, as in `id:23`.
         var keyColumns: [String] = []
@@ -24,11 +24,11 @@ struct SnapshotRequest: Equatable {
     var kind: Kind
     /// The `data` of the signal, which selects the tables and rows.
     var signal = JSONValue.null
-    /// The patterns of the tables that a later signal has removed.
+    /// The patterns of the tables that a `stop-snapshot` signal has removed from this snapshot.
     var stopped: [String] = []
     var isPaused = false
     var cursor: Cursor?
-    /// The number of rows that have been returned.
+    /// The number of rows that the snapshot has returned so far.
     var rows: Int64 = 0
 
     init(_ kind: Kind, signal: JSONValue = .null) {
@@ -61,8 +61,8 @@ struct SnapshotRequest: Equatable {
         ])
     }
 
-    /// Converts the unfinished tables of Debezium's incremental snapshot. They start from their first row, because
-    /// Debezium stores its progress as Java objects.
+    /// Converts the unfinished tables of Debezium's incremental snapshot. Each table starts again at its first row,
+    /// because Debezium stores its progress as Java objects.
     static func requests(debeziumCollections collections: [JSONValue]) -> [SnapshotRequest] {
         let prefix = "incremental_snapshot_collections_"
         let entries = collections.compactMap { collection in
@@ -98,14 +98,14 @@ struct SnapshotRequest: Equatable {
         return condition?["filter"]?.string.flatMap { $0.isEmpty ? nil : $0 }
     }
 
-    /// A signal may put the parts of a name in double quotes.
+    /// Compiles a signal's table patterns, and removes the double quotes that may surround the parts of a name.
     private static func patterns(_ texts: [String]) throws(InvalidValue) -> NamePatterns {
         try NamePatterns(texts.map { $0.filter { $0 != "\"" } })
     }
 }
 
 extension [SnapshotRequest] {
-    /// The limit on waiting snapshots, which are stored in every offset.
+    /// The maximum number of pending snapshots. The limit is low because every offset stores all pending snapshots.
     private static var countMax: Int { 64 }
     private static var signalBytesMax: Int { 8_192 }
 
@@ -114,13 +114,13 @@ extension [SnapshotRequest] {
         throws(InvalidValue)
     {
         guard text.utf8.count <= Self.signalBytesMax else {
-            throw InvalidValue("The data exceeds \(Self.signalBytesMax) bytes.")
+            throw InvalidValue("The signal's data exceeds \(Self.signalBytesMax) bytes.")
         }
         let data: JSONValue
         do {
             data = try JSONValue(parsing: text.isEmpty ? "{}" : text, options: .init(depthMax: 8))
         } catch {
-            throw InvalidValue("The data is \(error).")
+            throw InvalidValue("The signal's data is \(error).")
         }
         let tables = data["data-collections"].strings
         let incremental = indices.filter { self[$0].kind == .incremental }
@@ -130,7 +130,7 @@ extension [SnapshotRequest] {
                 data["type"]?.string?.lowercased() == "blocking" ? .blocking : .incremental,
                 signal: data)
             guard !tables.isEmpty else {
-                throw InvalidValue("The data must list data-collections.")
+                throw InvalidValue("The signal's data must list data-collections.")
             }
             guard count < Self.countMax else {
                 throw InvalidValue("\(count) snapshots are already waiting.")
@@ -154,7 +154,7 @@ extension [SnapshotRequest] {
         case "pause-snapshot", "resume-snapshot":
             for index in incremental { self[index].isPaused = type == "pause-snapshot" }
         case "log", "snapshot-window-open", "snapshot-window-close": break
-        default: throw InvalidValue("The type is unknown.")
+        default: throw InvalidValue("The signal's type '\(type.prefix(100))' is unknown.")
         }
     }
 }

@@ -2,7 +2,7 @@
 struct SnapshotVisibility {
     /// The first transaction ID that was unassigned when the snapshot was taken.
     let next: Int64
-    /// The low 32 bits of the IDs that were in progress, which is all that pgoutput reports.
+    /// The IDs of the transactions that were in progress, truncated to the 32 bits that pgoutput reports.
     private let inProgress: Set<UInt32>
 
     /// Parses the result of `txid_current_snapshot`, such as `10:20:10,14`.
@@ -16,7 +16,7 @@ struct SnapshotVisibility {
             })
     }
 
-    /// Returns true if the snapshot contains the changes of a committed transaction. IDs wrap around.
+    /// Returns true if the snapshot contains the committed transaction `id`. The comparison allows for ID wraparound.
     func contains(_ id: UInt32) -> Bool {
         Int32(bitPattern: id &- UInt32(truncatingIfNeeded: next)) < 0 && !inProgress.contains(id)
     }

@@ -1,7 +1,7 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The columns of a table as they were when the following changes were made.
+/// A pgoutput Relation message, which describes a table's columns at the time of the changes that follow it.
 struct Relation: Equatable {
     struct Column: Equatable {
         var name: String
@@ -46,7 +46,7 @@ struct PgOutputReader {
         return bytes[index..<end].string
     }
 
-    /// Reads a 32-bit length and moves past that many bytes.
+    /// Reads a field that has a 32-bit length prefix, and returns the range of the field's contents.
     mutating func sizedRange() throws -> Range<Int> { try range(Int(uint32())) }
 
     mutating func read(into tuple: inout Tuple) throws {
@@ -64,8 +64,7 @@ struct PgOutputReader {
     mutating func relation() throws -> Relation {
         var relation = try Relation(
             id: uint32(), name: TableName(schema: string(), table: string()),
-            hasDefaultIdentity: byte() == "d",
-            columns: [])
+            hasDefaultIdentity: byte() == "d", columns: [])
         for _ in 0..<(try integer(size: 2)) {
             let flags = try byte().value
             relation.columns.append(

@@ -1,4 +1,4 @@
-/// The values of one row in PostgreSQL's text format, as ranges of a message.
+/// The values of one row in PostgreSQL's text format, as byte ranges within the message that contains the row.
 ///
 /// Snapshots and the replication stream both produce tuples, so the same code converts their values.
 struct Tuple {
@@ -7,6 +7,10 @@ struct Tuple {
         /// A TOAST value that an update did not change, and which the WAL therefore does not contain.
         case unchanged
         case text(Range<Int>)
+
+        func text(in message: [UInt8]) -> String? {
+            if case .text(let range) = self { message[range].string } else { nil }
+        }
     }
 
     var cells: [Cell] = []
@@ -35,7 +39,7 @@ struct Tuple {
         }
     }
 
-    /// `COPY TO` writes no octal or hexadecimal escapes.
+    /// Returns the byte that a backslash escape represents. `COPY TO` writes no octal or hexadecimal escapes.
     private static func unescaped(_ byte: UInt8) -> UInt8 {
         switch Unicode.Scalar(byte) {
         case "b": 8

@@ -1,6 +1,6 @@
 internal import ConnectAPI
 
-/// The properties of a table that only the catalog has. They may be newer than a change that is being decoded.
+/// A table's constraints, defaults and key from the catalog. The definition may be newer than the decoded change.
 struct TableDefinition {
     struct Column {
         var column: Relation.Column
@@ -15,20 +15,20 @@ struct TableDefinition {
 
     subscript(name: String) -> Column? { columns.first { $0.column.name == name } }
 
-    /// The columns by which a snapshot can order the rows and resume. It is empty if there are none.
+    /// The columns by which a snapshot can order the rows and resume. The list is empty if the key is nullable.
     var orderingKey: [String] { key.allSatisfy { self[$0]?.isRequired == true } ? key : [] }
 }
 
-/// A column that appears in keys or values, with its conversion.
+/// A column that appears in the key or the value of change events, with its schema and its decoder.
 struct CapturedColumn {
-    /// The position in tuples.
+    /// The column's index in a `Tuple`.
     let index: Int
     let name: String
     var schema: Schema
     let decoder: ValueDecoder
-    /// The value of a required column that an old row lacks.
+    /// The substitute value for a NOT NULL column that is missing from the old row of a change.
     let fallback: Value
-    /// The value of an unchanged TOAST column.
+    /// The substitute for an unchanged TOAST value, or nil if the column's schema cannot hold a placeholder.
     let placeholder: Value?
     private(set) var redaction: PostgresSettings.Redaction?
 
@@ -83,7 +83,7 @@ struct CapturedColumn {
 }
 
 extension PostgresSettings.Redaction {
-    /// True if the result for a placeholder would look like the result for a real value.
+    /// True for hashing and truncation, which need the real value. A mask is the same for every value.
     var dependsOnValue: Bool { if case .mask = self { false } else { true } }
 
     func apply(to value: Value) throws -> Value {

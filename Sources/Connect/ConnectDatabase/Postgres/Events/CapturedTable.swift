@@ -23,16 +23,15 @@ final class CapturedTable {
     private let cellCount: Int
     private let settings: PostgresSettings
     private let warnings: TaskWarnings
-    /// The positions in tuples of the columns for which a placeholder must not replace an unchanged value.
+    /// The tuple indexes of the columns whose unchanged TOAST values must be read from the table.
     private var reselectedIndexes: Set<Int> = []
     /// The columns for which an unrepresentable value has been logged.
     private var reportedColumns: Set<Int> = []
 
-    /// Creates a table whose tuples have the columns of `relation`. `types` has the type of each of them.
+    /// Creates a table whose tuples have the columns of `relation`. `types` has the type of each column.
     init(
         _ relation: Relation, definition: TableDefinition, types: [PostgresType],
-        mapper: TypeMapper,
-        environment: (settings: PostgresSettings, warnings: TaskWarnings)
+        mapper: TypeMapper, environment: (settings: PostgresSettings, warnings: TaskWarnings)
     ) throws {
         (settings, warnings) = environment
         self.relation = relation
@@ -64,7 +63,7 @@ final class CapturedTable {
                 marker: marker)
             if key.contains(column.name) { keyColumns.append(captured) }
             if isIncluded {
-                valueColumns.append(try customized(captured, type: types[index], column: column))
+                valueColumns.append(try configured(captured, type: types[index], column: column))
             }
         }
         keyColumns = key.compactMap { name in keyColumns.first { $0.name == name } }
@@ -85,9 +84,9 @@ final class CapturedTable {
         }
     }
 
-    /// Converts a tuple whose cells refer to `bytes`. An old row has nulls outside the replica identity.
+    /// Converts a tuple whose cells refer to `bytes`. An old row has values only in its replica identity.
     ///
-    /// The call may make a column optional, so read the schemas after it.
+    /// This method may make a column optional, so callers must read the table's schemas after the call.
     ///
     /// - Parameter keepsPlaceholders: If true, the placeholder for an unchanged value is neither hashed nor truncated,
     ///   so that a sink recognizes it.
@@ -191,7 +190,7 @@ final class CapturedTable {
             guard Set(builder.fields.map(\.name)).count == columns.count else {
                 throw ConnectError(
                     .fatal, "Two columns of \(name) have the same field name.",
-                    remedy: "Set field.name.adjustment.mode=avro_unicode, or exclude one of them.")
+                    remedy: "Set field.name.adjustment.mode=avro_unicode, or exclude a column.")
             }
             return builder.build()
         }
@@ -208,7 +207,7 @@ final class CapturedTable {
             ?? Array(text.utf8)
     }
 
-    private func customized(_ captured: CapturedColumn, type: PostgresType, column: Relation.Column)
+    private func configured(_ captured: CapturedColumn, type: PostgresType, column: Relation.Column)
         throws -> CapturedColumn
     {
         var captured = captured
@@ -252,7 +251,7 @@ final class CapturedTable {
             let configured = try names.filter(rule.columns.matches)
             if !configured.isEmpty { return configured }
         }
-        // The relation has the primary key of the time of the change, but only the catalog has its order.
+        // The relation has the primary key at the time of the change, but only the catalog has the key's column order.
         let identity =
             relation.hasDefaultIdentity
             ? relation.columns.filter(\.isInReplicaIdentity).map(\.name) : []

@@ -70,7 +70,7 @@ enum EventSchemas {
     }
 }
 
-/// The place of an event in a snapshot, which is the field `source.snapshot`.
+/// An event's position within a snapshot, which is the value of the field `source.snapshot`.
 enum SnapshotMarker: String, CaseIterable {
     case middle = "true"
     case first

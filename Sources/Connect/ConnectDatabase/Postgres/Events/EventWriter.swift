@@ -13,7 +13,7 @@ struct EventSource {
     var origin: (name: String, lsn: LSN)?
 }
 
-/// The builder of the records of one poll, in Debezium's formats.
+/// A builder that collects the source records of one poll, in Debezium's event formats.
 final class EventWriter {
     enum Operation: String {
         case read = "r"
@@ -26,14 +26,14 @@ final class EventWriter {
     /// The release of Debezium whose events this connector matches.
     static let debeziumVersion = "3.6.3.Final"
 
+    let settings: PostgresSettings
     let partition: SourcePartition
     var records: [SourceRecord] = []
-    /// The processing time of the following events, in milliseconds since 1970.
+    /// The processing time that the writer puts into new events, in milliseconds since 1970.
     var now: Int64 = 0
 
     private let prefix: String
     private let database: String
-    private let settings: PostgresSettings
     private let writesTombstones: Bool
     private let transactionTopic: String
     private let messageSchema: Schema
@@ -63,7 +63,7 @@ final class EventWriter {
     }
 
     /// Returns the `source` field of an event.
-    func block(_ source: EventSource, table: TableName) -> Value {
+    func sourceField(_ source: EventSource, table: TableName) -> Value {
         scratch.removeAll(keepingCapacity: true)
         scratch += (source.previousCommit == nil ? "[null" : "[\"").utf8
         if let commit = source.previousCommit { scratch.append(decimal: commit.rawValue) }
@@ -85,7 +85,7 @@ final class EventWriter {
         return .struct(Struct(EventSchemas.source, values: values))
     }
 
-    /// Writes a change event, and after a delete a tombstone.
+    /// Writes a change event. A tombstone follows a delete event, unless `tombstones.on.delete` is false.
     ///
     /// - Parameter blocks: the event's fields `source` and `transaction`.
     /// - Parameter extraHeaders: the headers in addition to those of every event.
@@ -98,8 +98,7 @@ final class EventWriter {
             rows.before.map { .struct(Struct(table.rowSchema, values: $0.values)) } ?? .null,
             rows.after.map { .struct(Struct(table.rowSchema, values: $0.values)) } ?? .null,
             blocks.source, blocks.transaction, .string(operation.rawValue), .int64(now),
-            .int64(now &* 1_000),
-            .int64(now &* 1_000_000),
+            .int64(now &* 1_000), .int64(now &* 1_000_000),
         ]
         var record = ConnectRecord(
             topic: table.topic, key: key(of: rows.after ?? rows.before, in: table),
@@ -123,9 +122,8 @@ final class EventWriter {
             messageSchema.fields[4].schema,
             values: [.string(key), settings[PostgresKeys.binaryMode].value(content)])
         let values: [Value] = [
-            .string("m"), .int64(now), block(source, table: TableName(schema: "", table: "")),
-            transaction,
-            .struct(message),
+            .string("m"), .int64(now), sourceField(source, table: TableName(schema: "", table: "")),
+            transaction, .struct(message),
         ]
         append(
             topic: prefix + ".message",
@@ -133,8 +131,8 @@ final class EventWriter {
             value: Struct(messageSchema, values: values))
     }
 
-    /// Writes the start of a transaction, or if `counts` is not nil its end.
-    func writeBoundary(id: String, time: Int64, counts: [(table: String, count: Int64)]?) {
+    /// Writes a transaction's BEGIN event if `counts` is nil, and otherwise its END event.
+    func writeTransactionEvent(id: String, time: Int64, counts: [(table: String, count: Int64)]?) {
         let tables = counts?.map {
             Value.struct(
                 Struct(EventSchemas.tableCount, values: [.string($0.table), .int64($0.count)]))
@@ -142,8 +140,7 @@ final class EventWriter {
         let values: [Value] = [
             .string(counts == nil ? "BEGIN" : "END"), .string(id),
             counts.map { .int64($0.reduce(0) { $0 + $1.count }) } ?? .null,
-            tables.map { .array($0) } ?? .null,
-            .int64(time / 1_000),
+            tables.map { .array($0) } ?? .null, .int64(time / 1_000),
         ]
         append(
             topic: transactionTopic,
@@ -171,7 +168,7 @@ final class EventWriter {
 }
 
 extension LSN {
-    /// The position as Debezium reports it.
+    /// The LSN as the signed 64-bit integer that Debezium uses in events and offsets.
     var value: Value { .int64(Int64(bitPattern: rawValue)) }
 
     init?(_ value: Value?) {

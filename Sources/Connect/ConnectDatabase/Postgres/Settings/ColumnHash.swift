@@ -25,7 +25,7 @@ struct ColumnHash {
         if isVersion2 { rest = rest.dropFirst(3) }
         let parts = rest.split(separator: ".", maxSplits: 3)
         guard parts.count == 4, parts[1] == "with", parts[2] == "salt" else {
-            throw InvalidValue("Its name must end with ALGORITHM.with.salt.SALT.")
+            throw InvalidValue("The setting's name must end with ALGORITHM.with.salt.SALT.")
         }
         guard let algorithm = Algorithm(rawValue: parts[0].uppercased()) else {
             throw InvalidValue(
@@ -41,7 +41,7 @@ struct ColumnHash {
         return String(digest.array.hexadecimal.prefix(length))
     }
 
-    /// Returns a stream with one string (Java Object Serialization Specification, section 6.4).
+    /// Encodes a string as Java's `ObjectOutputStream` does (Java Object Serialization Specification, section 6.4).
     private static func serialized(_ text: String) -> [UInt8] {
         // Java's modified UTF-8 encodes each UTF-16 code unit separately.
         var contents: [UInt8] = []

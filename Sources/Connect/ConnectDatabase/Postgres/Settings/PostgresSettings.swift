@@ -1,23 +1,23 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The name of a table.
+/// The schema-qualified name of a table.
 struct TableName: Hashable, Comparable, CustomStringConvertible {
     var schema: String
     var table: String
 
-    /// The name that filters match.
+    /// The name in the form `schema.table`, which the include and exclude lists match.
     var description: String { "\(schema).\(table)" }
     var sql: String { SQLProduct.postgres.quoted(schema) + "." + SQLProduct.postgres.quoted(table) }
 
     static func < (a: Self, b: Self) -> Bool { (a.schema, a.table) < (b.schema, b.table) }
 }
 
-/// The connector's configuration, with the settings that need more than one key's parser.
+/// The connector's parsed configuration, including settings with variable names, such as `column.mask.with.N.chars`.
 final class PostgresSettings {
     typealias Keys = PostgresKeys
 
-    /// A change to the text of a column.
+    /// A rule that hashes, masks or truncates the values of a column.
     enum Redaction {
         case hash(ColumnHash)
         case mask(length: Int)
@@ -38,7 +38,7 @@ final class PostgresSettings {
             "io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory"
         ],
     ]
-    /// The settings of absent features that do not affect the captured rows, with the value that leaves them off.
+    /// Debezium's settings for unimplemented features that do not affect rows. A value other than `off` is a warning.
     private static let ignored: KeyValuePairs<String, (off: String, effect: String)> = [
         "signal.enabled.channels": (
             "source", "The connector reads signals only from signal.data.collection."
@@ -64,7 +64,7 @@ final class PostgresSettings {
     private(set) var reselection: ReselectSettings?
     /// A warning for each setting that has no effect.
     let warnings: [String]
-    /// The invalid settings. A task does not start unless this is empty.
+    /// The invalid settings. A task starts only if this list is empty.
     private(set) var problems: [ConfigProblem] = []
 
     init(_ original: Config) {
@@ -94,7 +94,7 @@ final class PostgresSettings {
             problems.append(
                 ConfigProblem(Keys.topicPrefix.name, "The setting topic.prefix is required."))
         }
-        // Masks sort before truncations, and take precedence.
+        // The sort order puts `column.mask` before `column.truncate`, so a mask takes precedence.
         for (name, value) in config.properties.sorted(by: { $0.key < $1.key }) where !value.isEmpty
         {
             do { try parse(name, value) } catch {
@@ -121,6 +121,12 @@ final class PostgresSettings {
         return address
     }
 
+    var replicationAddress: SQLAddress {
+        var address = address
+        address.postgresOptions["replication"] = "database"
+        return address
+    }
+
     func captures(_ table: TableName) throws -> Bool {
         try schemas.accepts(table.schema) && tables.accepts(table.description)
     }
@@ -143,7 +149,7 @@ final class PostgresSettings {
             guard words.count == 5, words[4] == "chars", let length = Int(words[3]),
                 (0...1 << 20).contains(length)
             else {
-                throw InvalidValue("Its name must end with a length and .chars.")
+                throw InvalidValue("The setting's name must end with a length and .chars.")
             }
             let redaction: Redaction =
                 words[1] == "mask" ? .mask(length: length) : .truncate(length: length)

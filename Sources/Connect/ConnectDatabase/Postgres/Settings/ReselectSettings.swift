@@ -10,15 +10,16 @@ struct ReselectSettings {
     /// Whether the task fails if the values cannot be read.
     let isRequired: Bool
 
-    /// Reads the settings of the processor `alias`. Returns nil if they select no unchanged values.
+    /// Reads the settings of the processor `alias`. Returns nil if `reselect.unavailable.values` is false.
     init?(alias: String, properties: [String: String]) throws(InvalidValue) {
-        // Debezium 3.2 added the first prefix.
+        // The prefix `post.processors.` is optional, because Debezium added it only in version 3.2.
         func value(_ name: String) -> String {
             (properties["\(Self.name).\(alias).\(name)"] ?? properties["\(alias).\(name)"] ?? "")
                 .trimmedAsInJava
         }
         guard value("type") == Self.className else {
-            throw InvalidValue("It may name only one processor, whose type is \(Self.className).")
+            throw InvalidValue(
+                "The value may name only one processor, whose type is \(Self.className).")
         }
         guard value("reselect.unavailable.values").lowercased() != "false" else { return nil }
         columns = NameFilter(

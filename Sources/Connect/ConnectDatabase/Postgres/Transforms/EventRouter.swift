@@ -70,9 +70,7 @@ final class EventRouter: Transformation {
         static let pattern = ConfigKey.string(
             "route.topic.regex", default: "(?<routedByValue>.*)",
             "The pattern that the routing column must match."
-        ).map { text throws(InvalidValue) in
-            do { return try CapturingPattern(text) } catch { throw InvalidValue("\(error)") }
-        }
+        ).compilingPattern()
         static let replacement = ConfigKey.string(
             "route.topic.replacement", default: "outbox.event.${routedByValue}",
             "The topic, with the pattern's groups.")
@@ -204,7 +202,7 @@ final class EventRouter: Transformation {
         }
     }
 
-    /// Returns a struct of the payload and the further columns. Its name is the row's, with the route before `Value`.
+    /// Returns a struct with the payload and the additional columns. The schema's name includes the route.
     private func wrap(
         _ members: [(name: String, contents: SchemaAndValue)], row: Struct, route: String
     ) throws(ConnectError) -> SchemaAndValue {

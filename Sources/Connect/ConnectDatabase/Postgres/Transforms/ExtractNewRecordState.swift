@@ -15,7 +15,7 @@ final class ExtractNewRecordState: Transformation {
     }
 
     /// An entry of `add.fields` or `add.headers`, such as `op`, `source.ts_ms` or `table:name`.
-    private struct Reference {
+    private struct FieldReference {
         /// The envelope's field that contains the field, or nil for the envelope itself.
         let parent: String?
         let field: String
@@ -61,7 +61,7 @@ final class ExtractNewRecordState: Transformation {
         }
     }
 
-    /// The work that depends only on the envelope's schema.
+    /// The output schema and the field lookups, which the transform computes once for each envelope schema.
     private struct Plan {
         let before: Field
         let after: Field
@@ -91,7 +91,7 @@ final class ExtractNewRecordState: Transformation {
         "replace.null.with.default", default: true,
         "Whether a rewritten row has defaults instead of nulls.")
     private static let dropHeader = ConfigKey.string(
-        "drop.fields.header.name", default: "", "It is not supported."
+        "drop.fields.header.name", default: "", "This setting is not supported."
     )
     .require("The setting is not supported. Use the transform ReplaceField.") { $0.isEmpty }
 
@@ -110,9 +110,9 @@ final class ExtractNewRecordState: Transformation {
     private let keepsTombstones: Bool
     private let routingField: String
     private let usesDefaults: Bool
-    private let fields: [Reference]
-    private let headers: [Reference]
-    /// The headers that were added to the last delete event. Its tombstone has no metadata, so it repeats them.
+    private let fields: [FieldReference]
+    private let headers: [FieldReference]
+    /// The headers that were added to the last delete event. The tombstone that follows gets the same headers.
     private var deleteHeaders: [Header] = []
     private var plans = SchemaCache<Plan?>()
 
@@ -132,8 +132,12 @@ final class ExtractNewRecordState: Transformation {
         keepsTombstones = isLegacy ? !config[Self.dropsTombstones] : mode == .rewriteWithTombstone
         routingField = config[Self.routingField]
         usesDefaults = config[Self.usesDefaults]
-        fields = config[Self.addedFields].map { Reference($0, prefix: config[Self.fieldPrefix]) }
-        headers = config[Self.addedHeaders].map { Reference($0, prefix: config[Self.headerPrefix]) }
+        fields = config[Self.addedFields].map {
+            FieldReference($0, prefix: config[Self.fieldPrefix])
+        }
+        headers = config[Self.addedHeaders].map {
+            FieldReference($0, prefix: config[Self.headerPrefix])
+        }
     }
 
     func apply(_ input: ConnectRecord) throws(ConnectError) -> ConnectRecord? {
@@ -180,7 +184,7 @@ final class ExtractNewRecordState: Transformation {
         return record
     }
 
-    /// Returns nil if the schema is not that of a change event.
+    /// Returns the plan for an envelope schema, or nil if the schema does not describe a change event.
     private func plan(for envelope: Schema) throws(ConnectError) -> Plan? {
         guard envelope.isChangeEvent, let before = envelope.field("before"),
             let after = envelope.field("after"),

@@ -3,8 +3,8 @@ internal import TextFormats
 
 /// The conversion of a JSON object to a struct with an inferred schema, for the outbox router.
 struct JSONExpansion {
-    /// An array's elements have different types, or an object has too many members.
-    private struct Mismatch: Error {}
+    /// The error for an array whose elements have different types, or for an object with too many members.
+    private struct InferenceFailure: Error {}
 
     /// The limit on the fields of a struct, whose conversion takes quadratic time.
     private static let fieldsMax = 1_000
@@ -25,7 +25,7 @@ struct JSONExpansion {
         }
     }
 
-    private func schema(of json: JSONValue, name: String) throws(Mismatch) -> Schema? {
+    private func schema(of json: JSONValue, name: String) throws(InferenceFailure) -> Schema? {
         switch json {
         case .null: return keepsNulls ? .optionalBytes : nil
         case .bool: return .optionalBoolean
@@ -41,11 +41,11 @@ struct JSONExpansion {
                 isMixed = isMixed || next != merged ?? next
                 merged = try merge(merged ?? next, next)
             }
-            // The schema of several different objects is required in Debezium.
+            // Debezium makes the element schema required if an array contains objects with different members.
             let isRequired = merged?.kind == .struct && isMixed && !elements.contains(.null)
             return merged.map { .array(of: $0.modified { $0.isOptional = !isRequired }).optional() }
         case .object(let members):
-            guard members.count <= Self.fieldsMax else { throw Mismatch() }
+            guard members.count <= Self.fieldsMax else { throw InferenceFailure() }
             var builder = SchemaBuilder(.struct, name: name, isOptional: true)
             for member in members {
                 if let field = try schema(of: member.value, name: "\(name).\(member.name)") {
@@ -56,14 +56,14 @@ struct JSONExpansion {
         }
     }
 
-    /// Returns a schema that holds the values of both. Bytes only ever stand for null.
-    private func merge(_ a: Schema, _ b: Schema) throws(Mismatch) -> Schema {
+    /// Returns a schema that accepts the values of both `a` and `b`. A bytes schema represents only JSON null.
+    private func merge(_ a: Schema, _ b: Schema) throws(InferenceFailure) -> Schema {
         if a == b || b.kind == .bytes { return a }
         if a.kind == .bytes { return b }
         if let left = a.valueSchema, let right = b.valueSchema {
             return .array(of: try merge(left, right)).optional()
         }
-        guard a.kind == .struct, b.kind == .struct else { throw Mismatch() }
+        guard a.kind == .struct, b.kind == .struct else { throw InferenceFailure() }
         var builder = SchemaBuilder(.struct, name: a.name, isOptional: true)
         for field in a.fields {
             builder.addField(
@@ -72,7 +72,7 @@ struct JSONExpansion {
         for field in b.fields where a.field(field.name) == nil {
             builder.addField(field.name, field.schema)
         }
-        guard builder.fields.count <= Self.fieldsMax else { throw Mismatch() }
+        guard builder.fields.count <= Self.fieldsMax else { throw InferenceFailure() }
         return builder.build()
     }
 

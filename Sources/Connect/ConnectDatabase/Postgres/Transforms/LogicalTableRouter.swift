@@ -40,22 +40,24 @@ final class LogicalTableRouter: Transformation {
 
     private static let routesMax = 10_000
 
-    private static let topicPattern = pattern("topic.regex", "The pattern of the topics to route.")
+    private static let topicPattern = ConfigKey.string(
+        "topic.regex", "The pattern of the topics to route."
+    ).compilingPattern()
     private static let topicReplacement = ConfigKey.string(
         "topic.replacement", "The new topic, with the pattern's groups.")
     private static let extendsKeys = ConfigKey.boolean(
         "key.enforce.uniqueness", default: true, "Whether keys gain a field for the original topic."
     )
-    private static let originPattern = pattern(
+    private static let originPattern = ConfigKey.string(
         "key.field.regex", "The pattern that derives the added field from the original topic."
-    ).optional()
+    ).compilingPattern().optional()
     private static let originReplacement = ConfigKey.string(
         "key.field.replacement", default: "", "The added field's value, with the pattern's groups.")
     private static let schemaNames = ConfigKey<NameAdjustment>.choice(
         "schema.name.adjustment.mode", default: .unchanged,
         "How to make schema names valid for Avro.")
 
-    /// The transform under its earlier and its current name, which differ in the default name of the added field.
+    /// The transform's old and current class names. The two plug-ins differ in the default of `key.field.name`.
     static let plugins = [
         plugin("ByLogicalTableRouter", field: "__dbz__physicalTableIdentifier"),
         plugin("ToLogicalTopicRouter", field: "__dbz__sourceIdentifier"),
@@ -63,7 +65,7 @@ final class LogicalTableRouter: Transformation {
 
     private let topicRule: Rule
     private let originRule: Rule?
-    /// The name of the field that keys gain, if any.
+    /// The name of the field that the router adds to each key, or nil if keys stay unchanged.
     private let originField: String?
     private let schemaNames: NameAdjustment
     private var routes: [String: Route?] = [:]
@@ -156,14 +158,6 @@ final class LogicalTableRouter: Transformation {
         field.schema.kind == .struct && (field.name == "before" || field.name == "after")
     }
 
-    private static func pattern(_ name: String, _ documentation: String) -> ConfigKey<
-        CapturingPattern
-    > {
-        ConfigKey.string(name, documentation).map { text throws(InvalidValue) in
-            do { return try CapturingPattern(text) } catch { throw InvalidValue("\(error)") }
-        }
-    }
-
     private static func plugin(_ className: String, field: String) -> Plugin {
         let fieldName = ConfigKey.string(
             "key.field.name", default: field, "The name of the added field.")
@@ -179,5 +173,13 @@ final class LogicalTableRouter: Transformation {
             .transformation { config throws(ConnectError) in
                 try LogicalTableRouter(config, field: config[fieldName])
             })
+    }
+}
+
+extension ConfigKey<String> {
+    func compilingPattern() -> ConfigKey<CapturingPattern> {
+        map { text throws(InvalidValue) in
+            do { return try CapturingPattern(text) } catch { throw InvalidValue("\(error)") }
+        }
     }
 }

@@ -24,7 +24,7 @@ enum ExtensionType: String {
         }
     }
 
-    /// The text of an empty value.
+    /// The text form of this type's empty value.
     var emptyText: String {
         switch self {
         case .geometry, .geography: "010700000000000000"

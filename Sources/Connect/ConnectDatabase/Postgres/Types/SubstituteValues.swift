@@ -1,8 +1,8 @@
 internal import ConnectAPI
 
-/// The values that stand in for a column's real value.
+/// Defaults, fallbacks and placeholders, which events use where the column's real value is not available.
 extension ValueDecoder {
-    /// The text of the default that Debezium reports for a function call, by the types whose defaults it reports.
+    /// For each type, the default value that Debezium reports if the column's default is a function call.
     private static let generatedDefaults = [
         "bool": "f", "bit": "0", "varbit": "0", "bpchar": "", "varchar": "", "text": "", "xml": "",
         "numeric": "0",

@@ -130,7 +130,7 @@ struct TypeMapper {
 
     private func temporal(_ name: String, digits: Int) -> Mapping? {
         let mode = settings[PostgresKeys.timeMode]
-        let unit: TimeUnit =
+        let unit: TemporalFormat =
             switch mode {
             case .adaptive: digits <= 3 ? .milliseconds : .microseconds
             case .adaptiveTimeMicroseconds:

@@ -6,15 +6,15 @@ internal import SQLClient
 enum ValueDecoder {
     case boolean, int16, int32, int64, float32, float64, string
     case bytea(BinaryMode)
-    /// The bytes of the text itself.
+    /// A type without a mapping, whose value is the bytes of its text form.
     case unknown(BinaryMode)
     case decimal(scale: Int32)
     case variableScaleDecimal
     case decimalText
     case money(DecimalMode, localeScale: Int32, scale: Int32)
-    case date(TimeUnit)
-    case time(TimeUnit)
-    case timestamp(TimeUnit)
+    case date(TemporalFormat)
+    case time(TemporalFormat)
+    case timestamp(TemporalFormat)
     case zonedTimestamp(digits: Int)
     case zonedTime
     case interval(asText: Bool)
@@ -44,8 +44,8 @@ enum ValueDecoder {
         case .date(let unit): unit.date(text)
         case .time(let unit): unit.time(text)
         case .timestamp(let unit): unit.timestamp(text)
-        case .zonedTimestamp(let digits): TimeUnit.isoTimestamp(text, digits: digits)
-        case .zonedTime: TimeUnit.text.time(text)
+        case .zonedTimestamp(let digits): TemporalFormat.isoTimestamp(text, digits: digits)
+        case .zonedTime: TemporalFormat.text.time(text)
         case .interval(let asText):
             Interval(text).map { asText ? .string($0.isoText) : .int64($0.microseconds) }
         case .bits: .bytes(Self.bits(text))
@@ -72,7 +72,7 @@ enum ValueDecoder {
         }
     }
 
-    /// The symbols and separators depend on the locale, so only the digits and the sign count.
+    /// Decodes `money` from its digits and its sign, because its symbols and separators depend on the locale.
     private static func money(
         _ text: ArraySlice<UInt8>, _ mode: DecimalMode, localeScale: Int32, scale: Int32
     ) -> Value? {

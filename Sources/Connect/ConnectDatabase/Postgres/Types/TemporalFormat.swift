@@ -1,7 +1,7 @@
 internal import ConnectAPI
 
-/// A representation of dates and times.
-enum TimeUnit {
+/// The representation of dates and times in events, which `time.precision.mode` selects.
+enum TemporalFormat {
     case milliseconds, microseconds, nanoseconds
     /// Kafka's logical types.
     case connect
@@ -101,7 +101,7 @@ struct Interval {
     private var days: Int64 = 0
     private var hours: Int64 = 0
     private var minutes: Int64 = 0
-    /// The seconds in microseconds.
+    /// The interval's seconds, including their fraction, in microseconds.
     private var fraction: Int64 = 0
 
     init?(_ text: ArraySlice<UInt8>) {
@@ -129,7 +129,7 @@ struct Interval {
         }
     }
 
-    /// The length, where a month has 365.25 / 12 days. It saturates at the limits of 64 bits.
+    /// The interval's length, where a month has 365.25 / 12 days. The result is clamped to the range of `Int64`.
     var microseconds: Int64 {
         let seconds =
             Int128(years * 12 + months) * 2_629_800
