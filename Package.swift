@@ -138,12 +138,11 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ConnectWorker", uses: "ClientSetup", "ConnectCore", "HTTPServer"),
         module("ConnectHTTP", uses: "ConnectFormats", "ConnectorKit"),
         module("ConnectFiles", uses: "ConnectFormats", "ConnectorKit", "ObjectStore"),
-        module(
-            "ConnectDatabase", uses: "ConnectFormats", "ConnectorKit", "Cryptography", "SQLClient",
-            for: .speed),
+        module("ConnectDatabase", uses: "ConnectFormats", "ConnectorKit", "SQLClient", for: .speed),
+        module("ConnectCapture", uses: "ConnectDatabase", "Cryptography", for: .speed),
         module("ConnectMirror", uses: "ConnectWorker"),
         module(
-            "MartletConnect", uses: "ConnectDatabase", "ConnectFiles", "ConnectHTTP",
+            "MartletConnect", uses: "ConnectCapture", "ConnectFiles", "ConnectHTTP",
             "ConnectMirror", for: .buildTime),
     ],
     "Sources/Console": [
@@ -251,6 +250,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
     ],
     "Tests/Connect": [
         executable("ConnectScenarios", uses: "MartletConnect", for: .buildTime),
+        tests("ConnectCaptureTests"),
         tests("ConnectCoreTests", uses: "Simulation"),
         tests("ConnectDatabaseTests"),
         tests("ConnectFilesTests"),

@@ -132,7 +132,8 @@ enum ModuleLayers {
         // A family of connectors must not import another family. They share code through `ConnectorKit`.
         "ConnectFiles": ModuleSet(modules: ["MartletConnect"]),
         "ConnectHTTP": ModuleSet(modules: ["MartletConnect"]),
-        "ConnectDatabase": ModuleSet(modules: ["MartletConnect"]),
+        "ConnectDatabase": ModuleSet(modules: ["MartletConnect", "ConnectCapture"]),
+        "ConnectCapture": ModuleSet(modules: ["MartletConnect"]),
         "ConnectMirror": ModuleSet(modules: ["MartletConnect", "Tools"]),
 
         "CCRC": ModuleSet(modules: ["Bytes"]),

@@ -1,4 +1,5 @@
 public import ConnectAPI
+internal import ConnectCapture
 internal import ConnectDatabase
 internal import ConnectFiles
 internal import ConnectFormats

@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 internal import TextFormats
 
 /// A snapshot that is running or waiting, and its progress. A snapshot reads its tables in name order.

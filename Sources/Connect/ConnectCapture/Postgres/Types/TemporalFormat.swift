@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 
 /// The representation of dates and times in events, which `time.precision.mode` selects.
 enum TemporalFormat {

@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 internal import SQLClient
 
 /// A check that the publication contains every table that the connector's filters select. PostgreSQL reports no error

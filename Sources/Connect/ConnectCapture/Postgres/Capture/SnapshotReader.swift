@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 internal import SQLClient
 
 /// One read-only transaction that reads the remaining rows of a snapshot, or one chunk of an incremental snapshot.

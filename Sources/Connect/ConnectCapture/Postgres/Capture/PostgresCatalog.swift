@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 internal import SQLClient
 
 /// A database connection that queries PostgreSQL's system catalogs for tables, columns and types.

@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 internal import SQLClient
 
 /// Creates the publication and the replication slot, and checks that the slot still has all changes after the offset.

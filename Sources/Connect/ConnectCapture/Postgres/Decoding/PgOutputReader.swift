@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 internal import SQLClient
 
 /// A pgoutput Relation message, which describes a table's columns at the time of the changes that follow it.

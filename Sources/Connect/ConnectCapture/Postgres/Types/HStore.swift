@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 internal import TextFormats
 
 /// An `hstore`, parsed from text such as `"a"=>"1", "b"=>NULL`.

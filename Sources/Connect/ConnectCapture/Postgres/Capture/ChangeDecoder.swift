@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 internal import SQLClient
 
 /// A decoder that converts the pgoutput messages of one replication connection into change events. The decoder

@@ -1,3 +1,5 @@
+internal import ConnectDatabase
+
 /// The values of one row in PostgreSQL's text format, as byte ranges within the message that contains the row.
 ///
 /// Snapshots and the replication stream both produce tuples, so the same code converts their values.

@@ -1,9 +1,10 @@
 import ConnectAPI
+import ConnectDatabase
 import Model
 import SQLClient
 import Testing
 
-@testable import ConnectDatabase
+@testable import ConnectCapture
 
 @Suite struct CapturePositionTests {
     @Test func `a position inside a transaction and a snapshot is restored from its stored offset`()

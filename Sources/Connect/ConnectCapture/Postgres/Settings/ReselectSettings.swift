@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 
 /// The settings of Debezium's `ReselectColumnsPostProcessor`, which is the only supported entry of `post.processors`.
 struct ReselectSettings {

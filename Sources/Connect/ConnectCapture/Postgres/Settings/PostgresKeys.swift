@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 internal import SQLClient
 
 /// The settings of the PostgreSQL connector, with Debezium's names and defaults.

@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 
 /// A type of the extensions PostGIS and pgvector. The raw value is its name.
 enum ExtensionType: String {

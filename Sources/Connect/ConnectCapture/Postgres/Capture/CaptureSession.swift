@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 internal import SQLClient
 
 /// A task's database connections, and the logic that merges snapshots into the replication stream.

@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 
 /// The topic and the schemas of one version of a table, and the conversion of its tuples.
 final class CapturedTable {

@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 internal import SQLClient
 
 /// The task of `PostgresConnector`. It forms batches, stores offsets, confirms them to the server, and reconnects.

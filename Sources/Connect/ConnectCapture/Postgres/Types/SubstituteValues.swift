@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectDatabase
 
 /// Defaults, fallbacks and placeholders, which events use where the column's real value is not available.
 extension ValueDecoder {

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ConnectAPI
+internal import ConnectDatabase
 internal import SQLClient
 
 /// The conversion of one column from PostgreSQL's text format to a Connect value.
