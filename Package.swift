@@ -56,7 +56,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Patterns", uses: "CPCRE2", "CRE2"),
         module("Cryptography", uses: "COpenSSL", "Model"),
         module("SASL", uses: "Cryptography", "WireMessages", for: .buildTime),
-        module("Configuration", uses: "TextFormats", for: .buildTime),
+        module("Settings", uses: "TextFormats"),
+        module("Configuration", uses: "Settings", for: .buildTime),
         module("Telemetry", uses: "TextFormats", for: .speed),
     ],
     "Sources/StateMachines": [
@@ -104,7 +105,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ClientCore", uses: "ClientModel", "InternalRecords", for: .speed),
         module("ClientRuntime", uses: "ClientCore", "Ports", "Telemetry", for: .speed),
         module(
-            "ClientSetup", uses: "ClientRuntime", "Configuration", "IdentityProviders", "Patterns",
+            "ClientSetup", uses: "ClientRuntime", "IdentityProviders", "Patterns", "Settings",
             for: .buildTime),
         module("MartletClient", uses: "ClientSetup", "Serialization", for: .speed),
     ],
@@ -124,14 +125,15 @@ let sources: KeyValuePairs<String, [Target]> = [
     ],
     "Sources/Schemas": [
         module("SchemaFormats", uses: "CProtobuf", "Compression", "Patterns", "TextFormats"),
-        module("RegistryClient", uses: "Configuration", "HTTP", "HTTPClient", "SchemaFormats"),
+        module("RegistryClient", uses: "HTTP", "HTTPClient", "SchemaFormats", "Settings"),
         module("RegistryCore", uses: "ClientRuntime", "HTTP", "SchemaFormats"),
         module(
-            "RegistryServer", uses: "ClientSetup", "HTTPServer", "RegistryCore", for: .buildTime),
+            "RegistryServer", uses: "ClientSetup", "Configuration", "HTTPServer", "RegistryCore",
+            for: .buildTime),
         module("MartletSchemas", uses: "RegistryClient", "Serialization"),
     ],
     "Sources/Connect": [
-        module("ConnectAPI", uses: "TextFormats", for: .speed),
+        module("ConnectAPI", uses: "Settings", for: .speed),
         module("ConnectFormats", uses: "ConnectAPI", "RegistryClient", "TimeFormats", for: .speed),
         module("ConnectorKit", uses: "ConnectAPI", "HTTPClient"),
         module("ConnectCore", uses: "ClientRuntime", "ConnectAPI", "HTTP"),
@@ -140,7 +142,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ConnectFiles", uses: "ConnectFormats", "ConnectorKit", "ObjectStore"),
         module("ConnectDatabase", uses: "ConnectFormats", "ConnectorKit", "SQLClient", for: .speed),
         module("ConnectCapture", uses: "ConnectDatabase", "Cryptography", for: .speed),
-        module("ConnectMirror", uses: "ConnectWorker"),
+        module("ConnectMirror", uses: "Configuration", "ConnectWorker"),
         module(
             "MartletConnect", uses: "ConnectCapture", "ConnectFiles", "ConnectHTTP",
             "ConnectMirror", for: .buildTime),
@@ -148,7 +150,8 @@ let sources: KeyValuePairs<String, [Target]> = [
     "Sources/Console": [
         module("Diagnostics", uses: "ClientRuntime", "Platform", for: .buildTime),
         module(
-            "WebConsole", uses: "Balancing", "ClientSetup", "Diagnostics", "HTTPServer",
+            "WebConsole", uses: "Balancing", "ClientSetup", "Configuration", "Diagnostics",
+            "HTTPServer",
             "RegistryClient"
         ).embeddingAssets(),
     ],

@@ -23,7 +23,7 @@ enum ConfigurationPage {
             |---|---|---|---|---|---|
 
             """
-        for setting in Settings.broker where !setting.isInternal {
+        for setting in SettingTables.broker where !setting.isInternal {
             page += row(setting, [setting.update.name])
         }
         page += """
@@ -34,15 +34,15 @@ enum ConfigurationPage {
             |---|---|---|---|---|---|
 
             """
-        for setting in Settings.topic where !setting.isInternal {
+        for setting in SettingTables.topic where !setting.isInternal {
             page += row(setting, [setting.brokerName.map { "`\($0)`" } ?? ""])
         }
         page +=
             "\n## Groups\n\n| name | type | default | allowed | description |\n|---|---|---|---|---|\n"
-        for setting in Settings.group where !setting.isInternal { page += row(setting, []) }
+        for setting in SettingTables.group where !setting.isInternal { page += row(setting, []) }
         page += "\n## Client metrics subscriptions\n\n"
         page += "| name | type | default | allowed | description |\n|---|---|---|---|---|\n"
-        for setting in Settings.clientMetrics { page += row(setting, []) }
+        for setting in SettingTables.clientMetrics { page += row(setting, []) }
         return page
     }
 

@@ -48,7 +48,7 @@ enum ConnectSettingsPage {
             let value = entry.defaultText.map { $0.isEmpty ? "(empty)" : "`\($0)`" }
             let choices = entry.recommendedValues.map { "`\($0)`" }.joined(separator: ", ")
             let cells = [
-                "`\(entry.name)`", entry.kind.rawValue.lowercased(),
+                "`\(entry.name)`", entry.kind.name,
                 value ?? (entry.isRequired ? "(required)" : "(unset)"),
                 entry.documentation
                     + (choices.isEmpty || entry.kind == .boolean ? "" : " Values: \(choices)."),

@@ -1,7 +1,7 @@
 import Configuration
 import Testing
 
-/// `martlet migrate check` reports the settings for which `Settings.reasonForNoEffect` returns a reason. These tests
+/// `martlet migrate check` reports the settings for which `SettingTables.reasonForNoEffect` returns a reason. These tests
 /// compare that list with the names that the server's sources mention.
 @Suite("Settings without effect")
 struct SettingUsageTests {
@@ -46,10 +46,12 @@ struct SettingUsageTests {
                 return true
             }
         }
-        if Settings.broker.contains(where: { $0.synonyms.contains(name) && isRead($0.name) }) {
+        if SettingTables.broker.contains(where: { $0.synonyms.contains(name) && isRead($0.name) }) {
             return true
         }
-        if Settings.topic.contains(where: { $0.brokerName == name && literals.contains($0.name) }) {
+        if SettingTables.topic.contains(where: {
+            $0.brokerName == name && literals.contains($0.name)
+        }) {
             return true
         }
         return isReadForGroups(name)
@@ -62,15 +64,15 @@ struct SettingUsageTests {
         if words[1] == "min" || words[1] == "max" { words.remove(at: 1) }
         let groupSetting = words.joined(separator: ".")
         let isTiming = Self.literals.contains(words.dropFirst().joined(separator: "."))
-        return Settings.group(groupSetting) != nil
+        return SettingTables.group(groupSetting) != nil
             && (Self.literals.contains(groupSetting) || isTiming)
     }
 
     @Test func `every broker setting is either read or listed as having no effect`() {
-        let unlisted = Settings.broker.map(\.name).filter {
-            Settings.reasonForNoEffect($0) == nil && !isRead($0)
+        let unlisted = SettingTables.broker.map(\.name).filter {
+            SettingTables.reasonForNoEffect($0) == nil && !isRead($0)
         }
-        #expect(unlisted == [], "Implement them, or add them to Settings.withoutEffect.")
+        #expect(unlisted == [], "Implement them, or add them to SettingTables.withoutEffect.")
     }
 
     /// An unused accessor would make its setting look as if it were read.
@@ -89,9 +91,10 @@ struct SettingUsageTests {
     }
 
     @Test func `no setting that is listed as having no effect is read`() {
-        let read = Settings.broker.map(\.name).filter {
-            Settings.reasonForNoEffect($0) != nil && isRead($0) && !Self.onlyValidated.contains($0)
+        let read = SettingTables.broker.map(\.name).filter {
+            SettingTables.reasonForNoEffect($0) != nil && isRead($0)
+                && !Self.onlyValidated.contains($0)
         }
-        #expect(read == [], "Remove them from Settings.withoutEffect.")
+        #expect(read == [], "Remove them from SettingTables.withoutEffect.")
     }
 }

@@ -1,28 +1,25 @@
-public import ClientRuntime
-internal import Model
-public import TextFormats
+package import ClientRuntime
+package import Settings
+package import TextFormats
 
 extension ClientConfiguration {
+    package static let settings: [FieldSetting<Self>] = [
+        .init(\.clientID, .identifier("client.id")),
+        .init(\.requestTimeout, .timeout("request.timeout.ms")),
+        .init(\.operationTimeout, .timeout("default.api.timeout.ms")),
+        .init(\.retryBackoff, .timeout("retry.backoff.ms")),
+        .init(\.retryBackoffMax, .timeout("retry.backoff.max.ms")),
+        .init(\.reconnectBackoff, .timeout("reconnect.backoff.ms")),
+        .init(\.reconnectBackoffMax, .timeout("reconnect.backoff.max.ms")),
+        .init(\.metadataMaxAge, .timeout("metadata.max.age.ms")),
+        .init(\.connectTimeout, .timeout("socket.connection.setup.timeout.ms")),
+    ]
+
     /// Applies the properties that all clients share, except the bootstrap servers and the security properties.
     ///
     /// - Returns: The names of the properties that this method does not read.
     @discardableResult
-    public mutating func update(from properties: Properties) throws(ClientSetupError) -> [String] {
-        var unread: [String] = []
-        for property in properties.clientProperties {
-            switch property.key {
-            case "client.id": clientID = try property.identifier()
-            case "request.timeout.ms": requestTimeout = try property.timeout()
-            case "default.api.timeout.ms": operationTimeout = try property.timeout()
-            case "retry.backoff.ms": retryBackoff = try property.timeout()
-            case "retry.backoff.max.ms": retryBackoffMax = try property.timeout()
-            case "reconnect.backoff.ms": reconnectBackoff = try property.timeout()
-            case "reconnect.backoff.max.ms": reconnectBackoffMax = try property.timeout()
-            case "metadata.max.age.ms": metadataMaxAge = try property.timeout()
-            case "socket.connection.setup.timeout.ms": connectTimeout = try property.timeout()
-            default: unread.append(property.key)
-            }
-        }
-        return unread
+    package mutating func update(from properties: Properties) throws(ConfigError) -> [String] {
+        try SettingsReader(properties).update(&self, by: Self.settings)
     }
 }

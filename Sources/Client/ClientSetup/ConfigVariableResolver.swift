@@ -1,7 +1,7 @@
-public import Configuration
 internal import Patterns
 internal import Platform
 internal import Ports
+public import Settings
 public import TextFormats
 
 /// The resolver of config provider variables in property files. It reads the local environment and files.

@@ -1,57 +1,57 @@
-public import ClientRuntime
 internal import Model
-public import TextFormats
+package import ClientRuntime
+package import Settings
+package import TextFormats
 
 extension GroupConfiguration {
+    package static let settings: [FieldSetting<Self>] = [
+        .init(
+            \.groupProtocol,
+            .choice("group.protocol", of: [("classic", .classic), ("consumer", .consumer)])),
+        .init(\.assignors, assignorsSetting),
+        .init(\.remoteAssignor, .string("group.remote.assignor")),
+        .init(\.instanceID, .identifier("group.instance.id")),
+        .init(\.commitsAutomatically, .boolean("enable.auto.commit")),
+        .init(\.autoCommitInterval, .protocolTimeout("auto.commit.interval.ms")),
+        .init(\.sessionTimeout, .protocolTimeout("session.timeout.ms")),
+        .init(\.heartbeatInterval, .interval("heartbeat.interval.ms")),
+        .init(\.maxPollInterval, .interval("max.poll.interval.ms")),
+    ]
+    static let idSetting = ConfigKey.identifier("group.id", mayBeEmpty: false)
+
+    /// The list may contain the names of assignors or of their Java classes.
+    private static let assignorsSetting = ConfigKey<[Assignor]>(
+        "partition.assignment.strategy",
+        allowed: "a list of assignors from "
+            + Assignor.allCases.map(\.rawValue).joined(separator: ", ")
+    ) { text in
+        let words = text.split(separator: ",").map { part in
+            (part.split(separator: ".").last ?? part).lowercased().filter {
+                $0 != "-" && !$0.isWhitespace
+            }
+        }
+        let assignors = words.compactMap { word in
+            Assignor.allCases.first { assignor in
+                let plain = assignor.rawValue.filter { $0 != "-" }
+                return word == plain || word == plain + "assignor"
+            }
+        }
+        return words.isEmpty || assignors.count < words.count ? nil : assignors
+    }
+
     /// Applies the consumer group properties, except `group.id`.
     ///
     /// - Returns: The names of the properties that this method does not read.
     @discardableResult
-    public mutating func update(from properties: Properties) throws(ClientSetupError) -> [String] {
-        _ = try ClientProperty(key: "group.id", value: id.text).nonEmptyIdentifier()
-        var unread: [String] = []
-        for property in properties.clientProperties {
-            switch property.key {
-            case "group.protocol":
-                guard let named = GroupProtocol(rawValue: property.value.lowercased()) else {
-                    throw property.invalid("must be classic or consumer")
-                }
-                groupProtocol = named
-            case "partition.assignment.strategy": assignors = try Self.assignors(property)
-            case "group.remote.assignor": remoteAssignor = property.value
-            case "group.instance.id": instanceID = try property.identifier()
-            case "enable.auto.commit": commitsAutomatically = try property.flag()
-            case "auto.commit.interval.ms":
-                autoCommitInterval = .milliseconds(try property.number())
-            case "session.timeout.ms": sessionTimeout = .milliseconds(try property.number())
-            case "heartbeat.interval.ms":
-                heartbeatInterval = .milliseconds(max(1, try property.number()))
-            case "max.poll.interval.ms":
-                maxPollInterval = .milliseconds(max(1, try property.number()))
-            default: unread.append(property.key)
-            }
-        }
-        return unread
+    package mutating func update(from properties: Properties) throws(ConfigError) -> [String] {
+        _ = try Self.idSetting.parse(id.text)
+        return try SettingsReader(properties).update(&self, by: Self.settings)
     }
+}
 
-    /// Parses `partition.assignment.strategy`, which may list assignor names or Java class names.
-    private static func assignors(_ property: ClientProperty) throws(ClientSetupError) -> [Assignor]
-    {
-        var found: [Assignor] = []
-        for part in property.value.split(separator: ",") {
-            let name = part.split(separator: ".").last ?? part
-            let word = name.lowercased().filter { $0 != "-" && !$0.isWhitespace }
-            let known = Assignor.allCases.first { assignor in
-                let plain = assignor.rawValue.filter { $0 != "-" }
-                return word == plain || word == plain + "assignor"
-            }
-            guard let known else {
-                let all = Assignor.allCases.map(\.rawValue).joined(separator: ", ")
-                throw property.invalid("must list assignors from \(all)")
-            }
-            found.append(known)
-        }
-        guard !found.isEmpty else { throw property.invalid("must list at least one assignor") }
-        return found
+extension ConfigKey<Duration> {
+    /// Returns a setting for the interval of a timer. The value 0 means 1 millisecond.
+    static func interval(_ name: String) -> Self {
+        protocolTimeout(name).map { max($0, .milliseconds(1)) }
     }
 }

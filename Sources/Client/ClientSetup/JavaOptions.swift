@@ -1,7 +1,7 @@
-public import Configuration
 public import IdentityProviders
 internal import Platform
 internal import Ports
+public import Settings
 public import TextFormats
 
 /// Support for the Java system properties in `KAFKA_OPTS` that also apply without a JVM: the JAAS file, the Kerberos

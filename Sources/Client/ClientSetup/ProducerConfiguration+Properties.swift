@@ -1,46 +1,44 @@
-public import ClientRuntime
 internal import Compression
 internal import Model
-public import TextFormats
+package import ClientRuntime
+package import Settings
+package import TextFormats
 
 extension ProducerConfiguration {
+    package static let settings: [FieldSetting<Self>] = [
+        .init(\.acks, Acks.setting),
+        .init(\.isIdempotent, .boolean("enable.idempotence")),
+        .init(\.batchBytes, .long("batch.size", in: 0...1 << 30)),
+        .init(\.linger, .milliseconds("linger.ms", maximum: 1 << 31)),
+        .init(\.bufferBytes, .long("buffer.memory", in: 1...1 << 50)),
+        .init(\.blockMax, .timeout("max.block.ms")),
+        .init(
+            \.deliveryTimeout, .milliseconds("delivery.timeout.ms", minimum: 1, maximum: 1 << 31)),
+        .init(\.requestBytesMax, .int("max.request.size", minimum: 1)),
+        .init(\.inFlightMax, .long(inFlightName, in: 1...1 << 31)),
+        .init(\.compression, compressionSetting),
+        .init(\.transactionalID, .identifier("transactional.id", mayBeEmpty: false)),
+        .init(\.transactionTimeout, .protocolTimeout("transaction.timeout.ms", minimum: 1)),
+    ]
+    private static let inFlightName = "max.in.flight.requests.per.connection"
+    private static let compressionSetting = ConfigKey(
+        "compression.type", allowed: "none, gzip, snappy, lz4 or zstd"
+    ) { CompressionCodec(name: $0) }
+
     /// Applies the supported producer properties.
     ///
     /// - Returns: The names of the properties that this method does not read.
     @discardableResult
-    public mutating func update(from properties: Properties) throws(ClientSetupError) -> [String] {
-        var unread: [String] = []
-        for property in properties.clientProperties {
-            switch property.key {
-            case "acks": acks = try Acks(property: property.value)
-            case "enable.idempotence": isIdempotent = try property.flag()
-            case "batch.size": batchBytes = try property.number(in: 0...1 << 30)
-            case "linger.ms": linger = .milliseconds(try property.number(in: 0...1 << 31))
-            case "buffer.memory": bufferBytes = try property.number(in: 1...1 << 50)
-            case "max.block.ms": blockMax = try property.timeout()
-            case "delivery.timeout.ms":
-                deliveryTimeout = .milliseconds(try property.number(in: 1...1 << 31))
-            case "max.request.size": requestBytesMax = try property.number(in: 1...Int(Int32.max))
-            case "max.in.flight.requests.per.connection":
-                inFlightMax = try property.number(in: 1...1 << 31)
-            case "compression.type":
-                guard let codec = CompressionCodec(name: property.value) else {
-                    throw property.invalid("must be none, gzip, snappy, lz4 or zstd")
-                }
-                compression = codec
-            case "transactional.id": transactionalID = try property.nonEmptyIdentifier()
-            case "transaction.timeout.ms":
-                transactionTimeout = .milliseconds(try property.number(in: 1...Int(Int32.max)))
-            default: unread.append(property.key)
-            }
-        }
+    package mutating func update(from properties: Properties) throws(ConfigError) -> [String] {
+        let unread = try SettingsReader(properties).update(&self, by: Self.settings)
         guard inFlightMax <= Self.inFlightLimit || !isIdempotent else {
-            throw ClientSetupError(
-                "max.in.flight.requests.per.connection=\(inFlightMax): at most 5 with enable.idempotence"
-            )
+            throw ConfigError(
+                Self.inFlightName, value: "\(inFlightMax)",
+                allowed: "at most 5 with enable.idempotence")
         }
         guard transactionalID == nil || usesSequenceNumbers else {
-            throw ClientSetupError(
+            throw ConfigError(
+                "transactional.id",
                 "transactional.id: requires acks=all and enable.idempotence=true")
         }
         return unread
@@ -48,13 +46,7 @@ extension ProducerConfiguration {
 }
 
 extension Acks {
-    /// Parses the value of the `acks` property.
-    public init(property text: String) throws(ClientSetupError) {
-        switch text {
-        case "0": self = .none
-        case "1": self = .leader
-        case "all", "-1": self = .all
-        default: throw ClientSetupError("acks=\(text): must be 0, 1 or all")
-        }
+    package static let setting = ConfigKey<Self>("acks", allowed: "0, 1 or all") {
+        ["0": Acks.none, "1": .leader, "all": .all, "-1": .all][$0]
     }
 }

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Configuration
 public import ConnectAPI
 internal import Model
 internal import Ports

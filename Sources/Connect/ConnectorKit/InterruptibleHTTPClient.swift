@@ -37,12 +37,3 @@ package struct InterruptibleHTTPClient {
         try client.perform(request)
     }
 }
-
-extension String {
-    /// Whether the text starts with `http://` or `https://` and has a host.
-    package var isHTTPURL: Bool {
-        ["http://", "https://"].contains {
-            lowercased().hasPrefix($0) && (dropFirst($0.count).first ?? "/") != "/"
-        }
-    }
-}

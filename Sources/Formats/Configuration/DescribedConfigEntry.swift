@@ -57,8 +57,8 @@ extension BrokerSettings {
     /// that are set.
     public var brokerEntries: [DescribedConfigEntry] {
         let others = Set([dynamicPerBroker, dynamicDefault, fromFile].joined().map(\.key))
-            .filter { Settings.broker($0) == nil }
-        return (Settings.broker.map(\.name) + others.sorted()).map { name in
+            .filter { SettingTables.broker($0) == nil }
+        return (SettingTables.broker.map(\.name) + others.sorted()).map { name in
             let synonyms = describedSynonyms(of: name)
             return brokerEntry(name, value: synonyms.first?.value, synonyms: synonyms)
         }
@@ -75,7 +75,7 @@ extension BrokerSettings {
 
     /// Returns the DescribeConfigs entries of a topic with `overrides`.
     public func topicEntries(_ overrides: [String: String]) -> [DescribedConfigEntry] {
-        Settings.topic.compactMap { setting in
+        SettingTables.topic.compactMap { setting in
             TopicConfiguration.resolve(setting.name, overrides: overrides, broker: self).map {
                 DescribedConfigEntry(
                     $0, brokerSynonyms: setting.brokerName.map(describedSynonyms) ?? [])
@@ -85,7 +85,7 @@ extension BrokerSettings {
 
     /// Returns the DescribeConfigs entries of a group with `overrides`.
     public func groupEntries(_ overrides: [String: String]) -> [DescribedConfigEntry] {
-        Settings.group.compactMap { setting in
+        SettingTables.group.compactMap { setting in
             GroupOverrides.resolve(setting.name, overrides: overrides, broker: self).map {
                 DescribedConfigEntry($0, brokerSynonyms: $0.synonyms.filter { $0.source != .group })
             }
@@ -96,8 +96,8 @@ extension BrokerSettings {
         _ name: String, value: String?, synonyms: [ResolvedSetting.Synonym]
     ) -> DescribedConfigEntry {
         DescribedConfigEntry(
-            name, Settings.broker(withListenerPrefix: name), value: value, synonyms: synonyms,
-            isReadOnly: (Settings.broker(name)?.update ?? .readOnly) == .readOnly)
+            name, SettingTables.broker(withListenerPrefix: name), value: value, synonyms: synonyms,
+            isReadOnly: (SettingTables.broker(name)?.update ?? .readOnly) == .readOnly)
     }
 
     /// The names that Kafka treats as synonyms of each other, in order of precedence.
@@ -111,7 +111,7 @@ extension BrokerSettings {
     /// list starts at the first value that is set under `name` itself.
     private func describedSynonyms(of name: String) -> [ResolvedSetting.Synonym] {
         var names = Self.synonymGroups.first { $0.contains(name) } ?? [name]
-        if let base = Settings.broker(withListenerPrefix: name), base.name != name {
+        if let base = SettingTables.broker(withListenerPrefix: name), base.name != name {
             names.append(base.name)
         }
         // Kafka derives `broker.id` from `node.id` when it reads the file.
@@ -120,7 +120,7 @@ extension BrokerSettings {
             (.dynamicBroker, { unresolved.perBroker[$0] ?? dynamicPerBroker[$0] }),
             (.dynamicDefault, { unresolved.clusterDefault[$0] ?? dynamicDefault[$0] }),
             (.staticBroker, { derivedID ?? fromFile[$0] }),
-            (.defaultConfig, { Settings.broker($0)?.defaultText }),
+            (.defaultConfig, { SettingTables.broker($0)?.defaultText }),
         ]
         var synonyms: [ResolvedSetting.Synonym] = []
         for (source, value) in layers {

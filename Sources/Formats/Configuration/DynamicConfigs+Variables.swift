@@ -29,7 +29,7 @@ extension DynamicConfigs {
                 resolved[value] = try resolver(properties)[name]
             } catch {
                 // The text around the variable may be a secret, as in a JAAS configuration.
-                let hidden = ConfigError(name, value: "[hidden]", allowed: error.allowed)
+                let hidden = ConfigError(name, value: Password.mask, allowed: error.allowed)
                 problems.append(error.name == name ? hidden : error)
             }
         }

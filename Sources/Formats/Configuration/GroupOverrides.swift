@@ -20,9 +20,8 @@ public enum GroupOverrides {
     private static func check(
         _ name: String, _ text: String, _ broker: BrokerSettings
     ) throws(ConfigError) -> String {
-        guard let setting = Settings.group(name) else {
-            throw ConfigError(
-                unknownToGroups: name, nearest: Settings.closestName(to: name, in: Settings.group))
+        guard let setting = SettingTables.group(name) else {
+            throw ConfigError(unknown: name, to: "group", in: SettingTables.group)
         }
         let value = try setting.check(text)
         if name == "errors.deadletterqueue.topic.name", value.hasPrefix("__") {
@@ -75,13 +74,13 @@ public enum GroupOverrides {
     public static func resolve(
         _ name: String, overrides: [String: String], broker: BrokerSettings
     ) -> ResolvedSetting? {
-        guard let setting = Settings.group(name) else { return nil }
+        guard let setting = SettingTables.group(name) else { return nil }
         var synonyms: [ResolvedSetting.Synonym] = []
         if let own = overrides[name].flatMap(setting.kind.canonical) {
             synonyms.append(
                 .init(name: name, value: capped(name, own, broker), source: .group))
         }
-        if let fallback = Settings.broker("group.\(name)") {
+        if let fallback = SettingTables.broker("group.\(name)") {
             synonyms += broker.configSources(of: fallback)
         } else if let standard = setting.defaultText {
             synonyms.append(.init(name: name, value: standard, source: .defaultConfig))
@@ -110,6 +109,6 @@ public enum GroupOverrides {
         let what = name[dot...]
         let bounded = what.hasPrefix(".num.") ? what.dropFirst(".num".count) : what
         let boundSettingName = "group.\(name[..<dot]).\(side)\(bounded)"
-        return Settings.broker(boundSettingName).map(\.name)
+        return SettingTables.broker(boundSettingName).map(\.name)
     }
 }

@@ -5,6 +5,14 @@ public enum EditDistance: Sendable {
     /// A swap of two adjacent bytes also counts as one edit.
     case optimalStringAlignment
 
+    /// Returns the candidate with the smallest distance to `word`, or nil if all distances exceed `limit`.
+    public func nearest(to word: String, among candidates: some Sequence<String>, limit: Int)
+        -> String?
+    {
+        candidates.compactMap { name in between(word, name, limit: limit).map { ($0, name) } }.min(
+            by: <)?.1
+    }
+
     /// Returns the distance between the UTF-8 encodings of two strings, or nil if it exceeds `limit`.
     public func between(_ first: String, _ second: String, limit: Int) -> Int? {
         guard abs(first.utf8.count - second.utf8.count) <= limit else { return nil }

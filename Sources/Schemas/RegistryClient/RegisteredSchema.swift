@@ -38,7 +38,7 @@ public struct SchemaDefinition: Hashable, Sendable {
             JSONValue.object([
                 .init(name: "name", value: .string($0.name)),
                 .init(name: "subject", value: .string($0.subject)),
-                .init(name: "version", value: .number(JSONNumber($0.version))),
+                .init(name: "version", value: .integer($0.version)),
             ])
         }
         return .object(members + [.init(name: "references", value: .array(list))])

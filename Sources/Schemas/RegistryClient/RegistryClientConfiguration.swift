@@ -1,7 +1,8 @@
 internal import Bytes
-internal import Configuration
 internal import HTTP
 public import Model
+internal import Settings
+internal import TextFormats
 
 /// The addresses, credentials and limits of a `SchemaRegistryClient`. It contains secrets, so it must not be printed.
 public struct RegistryClientConfiguration: Sendable {
@@ -37,27 +38,32 @@ public struct RegistryClientConfiguration: Sendable {
     /// | `max.retries`, `retries.wait.ms`, `retries.max.wait.ms` | `retriesMax` and the backoff |
     /// | `max.schemas.per.subject` | `cacheCapacity` |
     public init(properties: [String: String]) throws(RegistryClientError) {
-        let reader = PropertyReader(properties: properties)
-        let urls = (reader.text("schema.registry.url") ?? "").split { $0 == "," || $0.isWhitespace }
+        let reader = SettingsReader(Properties(properties), ignoresEmpty: true)
+        let urls = (reader["schema.registry.url"] ?? "").split { $0 == "," || $0.isWhitespace }
             .map(Self.splitUserInfo)
         guard !urls.isEmpty, urls.allSatisfy({ Self.isHTTP($0.url) }) else {
-            throw reader.invalid("schema.registry.url", "a list of http:// or https:// URLs")
+            throw .invalidSetting("schema.registry.url", "a list of http:// or https:// URLs")
         }
         self.init(urls: urls.map(\.url))
         authorization = try Self.authorization(reader, userInfo: urls.compactMap(\.userInfo).first)
         do {
             tls = try TLSSettings { properties["schema.registry." + $0] }
         } catch {
-            throw reader.invalid("schema.registry." + error.name, error.allowed)
+            throw .invalidSetting("schema.registry." + error.name, error.allowed)
         }
-        connectTimeout = try reader.milliseconds("http.connect.timeout.ms") ?? connectTimeout
-        timeout = try reader.milliseconds("http.read.timeout.ms") ?? timeout
-        retriesMax = try reader.integer("max.retries", atLeast: 0) ?? retriesMax
-        retryBackoff = try reader.milliseconds("retries.wait.ms", atLeast: 0) ?? retryBackoff
-        retryBackoffMax =
-            try reader.milliseconds("retries.max.wait.ms", atLeast: 0) ?? retryBackoffMax
-        cacheCapacity = try reader.integer("max.schemas.per.subject", atLeast: 1) ?? cacheCapacity
+        do { try reader.update(&self, by: Self.settings) } catch {
+            throw RegistryClientError(error)
+        }
     }
+
+    private static let settings: [FieldSetting<Self>] = [
+        .init(\.connectTimeout, .protocolTimeout("http.connect.timeout.ms", minimum: 1)),
+        .init(\.timeout, .protocolTimeout("http.read.timeout.ms", minimum: 1)),
+        .init(\.retriesMax, .int("max.retries", minimum: 0)),
+        .init(\.retryBackoff, .protocolTimeout("retries.wait.ms")),
+        .init(\.retryBackoffMax, .protocolTimeout("retries.max.wait.ms")),
+        .init(\.cacheCapacity, .int("max.schemas.per.subject", minimum: 1)),
+    ]
 
     private static func isHTTP(_ url: String) -> Bool {
         ["http://", "https://"].contains { url.lowercased().hasPrefix($0) && url.count > $0.count }
@@ -77,24 +83,24 @@ public struct RegistryClientConfiguration: Sendable {
     }
 
     private static func authorization(
-        _ reader: PropertyReader, userInfo: String?
+        _ reader: SettingsReader, userInfo: String?
     ) throws(RegistryClientError) -> String? {
-        let bearerSource = reader.text("bearer.auth.credentials.source")
+        let bearerSource = reader["bearer.auth.credentials.source"]
         guard bearerSource == nil || bearerSource == "STATIC_TOKEN" else {
-            throw reader.invalid("bearer.auth.credentials.source", "STATIC_TOKEN")
+            throw .invalidSetting("bearer.auth.credentials.source", "STATIC_TOKEN")
         }
-        if let token = reader.text("bearer.auth.token") { return "Bearer " + token }
+        if let token = reader["bearer.auth.token"] { return "Bearer " + token }
         let configured =
-            reader.text("basic.auth.user.info")
-            ?? reader.text("schema.registry.basic.auth.user.info")
-        switch reader.text("basic.auth.credentials.source") ?? "URL" {
+            reader["basic.auth.user.info"]
+            ?? reader["schema.registry.basic.auth.user.info"]
+        switch reader["basic.auth.credentials.source"] ?? "URL" {
         case "URL": return (userInfo ?? configured).map(String.basic(userInfo:))
         case "USER_INFO":
             guard let configured else {
-                throw reader.invalid("basic.auth.user.info", "set to user:password")
+                throw .invalidSetting("basic.auth.user.info", "set to user:password")
             }
             return .basic(userInfo: configured)
-        default: throw reader.invalid("basic.auth.credentials.source", "URL or USER_INFO")
+        default: throw .invalidSetting("basic.auth.credentials.source", "URL or USER_INFO")
         }
     }
 }
@@ -110,33 +116,11 @@ extension String {
     }
 }
 
-/// Typed access to client properties. Its errors omit the value, which may be a secret.
-struct PropertyReader {
-    let properties: [String: String]
+extension RegistryClientError {
+    init(_ error: ConfigError) { self.init(.invalidConfiguration, error.description) }
 
-    func text(_ name: String) -> String? { properties[name].flatMap { $0.isEmpty ? nil : $0 } }
-
-    func invalid(_ name: String, _ allowed: String) -> RegistryClientError {
-        RegistryClientError(.invalidConfiguration, "\(name) must be \(allowed).")
-    }
-
-    func integer(_ name: String, atLeast minimum: Int) throws(RegistryClientError) -> Int? {
-        guard let text = text(name) else { return nil }
-        guard let value = Int32(text), value >= minimum else {
-            throw invalid(name, "an integer from \(minimum) to \(Int32.max)")
-        }
-        return Int(value)
-    }
-
-    func milliseconds(_ name: String, atLeast minimum: Int = 1) throws(RegistryClientError)
-        -> Duration?
-    {
-        try integer(name, atLeast: minimum).map { .milliseconds($0) }
-    }
-
-    func flag(_ name: String) throws(RegistryClientError) -> Bool? {
-        guard let text = text(name) else { return nil }
-        guard let value = Bool(text.lowercased()) else { throw invalid(name, "true or false") }
-        return value
+    /// Returns an error that omits the value of the setting, because the value may be a secret.
+    fileprivate static func invalidSetting(_ name: String, _ allowed: String) -> Self {
+        Self(.invalidConfiguration, "\(name) must be \(allowed).")
     }
 }

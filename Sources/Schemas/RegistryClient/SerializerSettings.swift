@@ -1,3 +1,6 @@
+internal import Settings
+internal import TextFormats
+
 /// The rule that derives a subject from a record. The raw value is the name of Confluent's class.
 public enum SubjectNameStrategy: String, CaseIterable, Sendable {
     /// `<topic>-key` or `<topic>-value`. All records of a topic have compatible schemas.
@@ -60,28 +63,28 @@ public struct SerializerSettings: Sendable {
     /// Reads the properties of Confluent's serializers, and ignores all others. As there, `use.schema.id` and
     /// `use.latest.version` apply only if `auto.register.schemas` is false.
     public init(properties: [String: String], isKey: Bool) throws(RegistryClientError) {
-        let reader = PropertyReader(properties: properties)
         self.init()
-        if try reader.flag("auto.register.schemas") == false {
-            selection = try reader.flag("use.latest.version") == true ? .latest : .lookUp
-            if let id = try reader.integer("use.schema.id", atLeast: -1), id >= 0 {
+        let reader = SettingsReader(Properties(properties), ignoresEmpty: true)
+        do { try update(from: reader, isKey: isKey) } catch { throw RegistryClientError(error) }
+    }
+
+    private mutating func update(from reader: SettingsReader, isKey: Bool) throws(ConfigError) {
+        if try reader.read(.boolean("auto.register.schemas")) == false {
+            selection = try reader.read(.boolean("use.latest.version")) == true ? .latest : .lookUp
+            if let id = try reader.read(.int("use.schema.id", minimum: -1)), id >= 0 {
                 selection = .id(Int32(id))
             }
         }
-        let strategyKey = (isKey ? "key" : "value") + ".subject.name.strategy"
-        if let name = reader.text(strategyKey)?.split(separator: ".").last {
-            guard let strategy = SubjectNameStrategy(rawValue: String(name)) else {
-                throw reader.invalid(
-                    strategyKey, "TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy")
-            }
-            subjectNameStrategy = strategy
-        }
-        normalizes = try reader.flag("normalize.schemas") ?? false
-        requiresCompatibility =
-            try reader.flag(
-                selection == .latest ? "latest.compatibility.strict" : "id.compatibility.strict")
-            ?? true
-        if let seconds = try reader.integer("latest.cache.ttl.sec", atLeast: -1), seconds >= 0 {
+        let strategy = ConfigKey(
+            (isKey ? "key" : "value") + ".subject.name.strategy",
+            allowed: "TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy"
+        ) { SubjectNameStrategy(rawValue: String($0.split(separator: ".").last ?? "")) }
+        subjectNameStrategy = try reader.read(strategy) ?? subjectNameStrategy
+        normalizes = try reader.read(.boolean("normalize.schemas")) ?? false
+        let strictness =
+            selection == .latest ? "latest.compatibility.strict" : "id.compatibility.strict"
+        requiresCompatibility = try reader.read(.boolean(strictness)) ?? true
+        if let seconds = try reader.read(.int("latest.cache.ttl.sec", minimum: -1)), seconds >= 0 {
             latestLifetime = .seconds(seconds)
         }
     }

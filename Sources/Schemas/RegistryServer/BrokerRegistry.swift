@@ -40,7 +40,7 @@ public final class BrokerRegistry: Sendable {
             guard try !running().adopt(descriptor, listener: listener) else { return }
             cause = "The process has no file descriptor left."
         } catch {
-            cause = error.description
+            cause = "\(error)"
         }
         log.write(.warn, "schemaRegistryUnavailable", peer: "", ["cause": cause])
     }
@@ -70,7 +70,7 @@ public final class BrokerRegistry: Sendable {
                 }
             }
         } catch {
-            completion(error.description)
+            completion("\(error)")
         }
     }
 
@@ -80,11 +80,11 @@ public final class BrokerRegistry: Sendable {
         instance.service.post { _ in completion() }
     }
 
-    private func running() throws(ClientSetupError) -> RegistryInstance {
+    private func running() throws -> RegistryInstance {
         guard !isStopped.load(ordering: .relaxed) else {
             throw ClientSetupError("The node is shutting down.")
         }
-        return try instance.withLock { instance throws(ClientSetupError) in
+        return try instance.withLock { instance in
             if let instance { return instance }
             var configuration = try RegistryConfiguration(of: node, isServing: !ports.isEmpty)
             configuration.runInChildProcess(ports: ports, memoryBytesMax: memoryBytesMax)
@@ -100,19 +100,17 @@ extension RegistryConfiguration {
     /// Parses the `schema.registry.*` settings of a node.
     ///
     /// - Parameter isServing: False for an instance that only reads the schemas topic, and has no listeners.
-    init(of node: NodeConfiguration, isServing: Bool) throws(ClientSetupError) {
-        let prefix = Settings.schemaRegistryPrefix
-        var properties = Properties()
-        for (name, value) in node.settings.fromFile.sorted(by: <) where name.hasPrefix(prefix) {
-            properties[name] = value
-        }
+    init(of node: NodeConfiguration, isServing: Bool) throws(ConfigError) {
+        let prefix = SettingTables.schemaRegistryPrefix
+        var properties = Properties(node.settings.fromFile)
         if !isServing {
             (properties[prefix + "listeners"], properties[prefix + "authentication.method"]) = (
                 "", "NONE"
             )
         }
         try self.init(
-            RegistryProperties(properties, prefix: prefix), defaults: BrokerDefaults(node))
+            SettingsReader(properties, prefix: prefix, ignoresEmpty: true),
+            defaults: BrokerDefaults(node))
     }
 }
 
@@ -129,16 +127,14 @@ struct BrokerDefaults {
     /// The broker's password mechanisms. Those of the client listeners come first.
     let logins: [ServiceConfiguration.Login]
 
-    init(_ node: NodeConfiguration) throws(ClientSetupError) {
+    init(_ node: NodeConfiguration) throws(ConfigError) {
         let name = node.interBrokerListener
         var client = try ClientConfiguration(localTo: node, listener: name)
         let advertised = node.advertisedListeners.first { $0.listener == name }
         if let advertised, client.tls != nil {
             // The client also connects to other brokers, so it verifies host names as the broker does.
             client.bootstrapServers = [ServerAddress(host: advertised.host, port: advertised.port)]
-            do { client.tls = try node.tlsSettings(of: name) } catch {
-                throw ClientSetupError("\(error)")
-            }
+            client.tls = try node.tlsSettings(of: name)
         }
         client.credentials = try ClientConfiguration.interBrokerCredentials(of: node)
         client.clientID = "schema-registry"

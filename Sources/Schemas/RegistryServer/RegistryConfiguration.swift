@@ -1,10 +1,9 @@
 internal import ClientRuntime
-public import ClientSetup
-internal import Configuration
 internal import HTTP
 internal import Model
 internal import Networking
 internal import RegistryCore
+public import Settings
 public import TextFormats
 
 /// The validated settings of a registry instance. The names are those of Confluent's `schema-registry.properties`.
@@ -41,12 +40,12 @@ public struct RegistryConfiguration: Sendable {
     public private(set) var warnings: [String] = []
 
     /// Parses the settings of a standalone instance.
-    public init(_ properties: Properties) throws(ClientSetupError) {
-        try self.init(RegistryProperties(properties, prefix: ""), defaults: nil)
+    public init(_ properties: Properties) throws(ConfigError) {
+        try self.init(SettingsReader(properties, ignoresEmpty: true), defaults: nil)
     }
 
     /// - Parameter defaults: The connection settings of the broker that runs this instance, if any.
-    init(_ properties: RegistryProperties, defaults: BrokerDefaults?) throws(ClientSetupError) {
+    init(_ properties: SettingsReader, defaults: BrokerDefaults?) throws(ConfigError) {
         try properties.rejectUnsupportedProtection()
         warnings = properties.unknownNameWarnings
         var securityWarnings: [String] = []
@@ -54,21 +53,23 @@ public struct RegistryConfiguration: Sendable {
             let client = try properties.client("kafkastore.", warn: { securityWarnings.append($0) })
                 ?? defaults?.client
         else {
-            throw ClientSetupError(
+            throw ConfigError(
+                "kafkastore.bootstrap.servers",
                 "kafkastore.bootstrap.servers is missing. Set it to the brokers, such as localhost:9092."
             )
         }
         warnings += securityWarnings
         let listeners = try Self.listeners(properties)
         self.listeners = listeners
-        let scheme = try properties.choice("inter.instance.protocol", of: ["http", "https"])
-        let isEncrypted = scheme.map { $0 == "https" } ?? listeners.contains(where: \.isEncrypted)
+        let scheme = ConfigKey.choice(
+            "inter.instance.protocol", of: [("http", false), ("https", true)])
+        let isEncrypted = try properties.read(scheme) ?? listeners.contains(where: \.isEncrypted)
         guard
             let index = listeners.firstIndex(where: { $0.isEncrypted == isEncrypted })
                 ?? (listeners.isEmpty ? 0 : nil)
         else {
-            throw properties.property("inter.instance.protocol").invalid(
-                "must be the protocol of one of the listeners")
+            throw properties.invalid(
+                "inter.instance.protocol", allowed: "the protocol of one of the listeners")
         }
         advertisedListener = index
         let boundHost = listeners.dropFirst(index).first.flatMap { $0.isWildcard ? nil : $0.host }
@@ -80,15 +81,16 @@ public struct RegistryConfiguration: Sendable {
             origins: properties.list("access.control.allow.origin"),
             methods: properties["access.control.allow.methods"] ?? "")
         service = ServiceConfiguration(client: client, election: try Self.election(properties))
-        service.settings = try Self.settings(properties)
+        try properties.update(&service.settings, by: RegistrySettings.table)
         service.forwardingTLS = tls ?? TLSSettings()
         service.logins = try Self.logins(properties, client: client, defaults: defaults)
-        let factor = try properties.number(
-            "kafkastore.topic.replication.factor", in: 1...Int(Int16.max))
+        let factor = try properties.read(
+            .int("kafkastore.topic.replication.factor", in: 1...Int(Int16.max)))
         service.replicationFactor = Int16(clamping: factor ?? defaults?.replicationFactor ?? 3)
         service.requiresReplicationFactor = defaults != nil
-        let settings = properties.section("kafkastore.topic.config.")
-        for name in settings.keys { service.topicSettings[name] = settings[name] }
+        service.topicSettings.merge(properties.allValues.withPrefix("kafkastore.topic.config.")) {
+            $1
+        }
     }
 
     /// Returns the checks of `Host` and `Origin` for a listener. This method may wait for the name server.
@@ -106,12 +108,12 @@ public struct RegistryConfiguration: Sendable {
         if !ports.isEmpty { warnings = [] }
     }
 
-    private static func listeners(_ properties: RegistryProperties) throws(ClientSetupError)
+    private static func listeners(_ properties: SettingsReader) throws(ConfigError)
         -> [Listener]
     {
         let isDefault = properties["listeners"] == nil && properties.prefix.isEmpty
         return try (isDefault ? ["http://0.0.0.0:8081"] : properties.list("listeners")).map {
-            url throws(ClientSetupError) in
+            url throws(ConfigError) in
             let scheme = url.prefix { $0 != ":" }.lowercased()
             let rest = url.drop { $0 != ":" }
             let authority = rest.dropFirst(3).prefix { $0 != "/" }
@@ -119,8 +121,8 @@ public struct RegistryConfiguration: Sendable {
                 let colon = authority.lastIndex(of: ":"),
                 let port = UInt16(authority[colon...].dropFirst())
             else {
-                throw properties.property("listeners").invalid(
-                    "must be a list of http://host:port or https://host:port")
+                throw properties.invalid(
+                    "listeners", allowed: "a list of http://host:port or https://host:port")
             }
             return Listener(
                 isEncrypted: scheme == "https",
@@ -128,61 +130,37 @@ public struct RegistryConfiguration: Sendable {
         }
     }
 
-    private static func election(_ properties: RegistryProperties) throws(ClientSetupError)
+    private static func election(_ properties: SettingsReader) throws(ConfigError)
         -> WriterElection.Configuration
     {
         var election = WriterElection.Configuration(url: "")
-        election.isEligible =
-            try properties.flag(
-                properties.name("leader.eligibility", formerly: "master.eligibility")) ?? true
+        for name in ["master.eligibility", "leader.eligibility"] {
+            election.isEligible = try properties.read(.boolean(name)) ?? election.isEligible
+        }
         let session =
-            try properties.number("kafkagroup.session.timeout.ms", in: 100...3_600_000) ?? 10_000
-        let heartbeat = try properties.number(
-            "kafkagroup.heartbeat.interval.ms", in: 1...session / 2)
+            try properties.read(.int("kafkagroup.session.timeout.ms", in: 100...3_600_000))
+            ?? 10_000
+        let heartbeat = try properties.read(
+            .int("kafkagroup.heartbeat.interval.ms", in: 1...session / 2))
         election.sessionTimeout = .milliseconds(session)
         election.heartbeatInterval = .milliseconds(heartbeat ?? min(session / 4, 1_000))
         return election
     }
 
-    private static func settings(_ properties: RegistryProperties) throws(ClientSetupError)
-        -> RegistrySettings
-    {
-        var settings = RegistrySettings()
-        settings.topic = properties["kafkastore.topic"].map { Identifier($0) } ?? settings.topic
-        let group = properties["schema.registry.group.id"] ?? properties["group.id"]
-        settings.groupID = group.map { Identifier($0) } ?? settings.groupID
-        let levels = CompatibilityLevel.allCases.map { $0.rawValue.lowercased() }
-        let level =
-            try properties.choice(
-                properties.name("schema.compatibility.level", formerly: "avro.compatibility.level"),
-                of: levels)
-        settings.defaultLevel =
-            level.flatMap { CompatibilityLevel(rawValue: $0.uppercased()) } ?? .backward
-        settings.validatesFields = try properties.flag("schema.validate.fields") ?? false
-        settings.allowsModeChanges = try properties.flag("mode.mutability") ?? true
-        settings.schemaBytesMax =
-            try properties.number("schema.max.bytes", in: 1...8 << 20) ?? settings.schemaBytesMax
-        let limits = 1...Int(Int32.max)
-        settings.searchLimitDefault =
-            try properties.number("schema.search.default.limit", in: limits)
-            ?? settings.searchLimitDefault
-        settings.searchLimitMax =
-            try properties.number("schema.search.max.limit", in: limits) ?? settings.searchLimitMax
-        return settings
-    }
-
     private static func logins(
-        _ properties: RegistryProperties, client: ClientConfiguration, defaults: BrokerDefaults?
-    ) throws(ClientSetupError) -> [ServiceConfiguration.Login] {
-        let method = try properties.choice("authentication.method", of: ["none", "basic"])
-        guard method == "basic" || method == nil && defaults?.isProtected == true else { return [] }
+        _ properties: SettingsReader, client: ClientConfiguration, defaults: BrokerDefaults?
+    ) throws(ConfigError) -> [ServiceConfiguration.Login] {
+        let method = ConfigKey.choice(
+            "authentication.method", of: [("none", false), ("basic", true)])
+        guard try properties.read(method) ?? (defaults?.isProtected == true) else { return [] }
         let names = properties.list("authentication.sasl.mechanisms")
         let mechanisms = SASLMechanism.all.filter {
             $0.usesPassword && (names.isEmpty || names.contains($0.name))
         }
         guard names.isEmpty || Set(names).count == mechanisms.count else {
-            throw properties.property("authentication.sasl.mechanisms").invalid(
-                "must be a list of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512")
+            throw properties.invalid(
+                "authentication.sasl.mechanisms",
+                allowed: "a list of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512")
         }
         var listener = try properties.client("authentication.", requiresSASL: true, warn: { _ in })
         if listener == nil, defaults == nil, client.credentials != nil { listener = client }
@@ -192,7 +170,8 @@ public struct RegistryConfiguration: Sendable {
             }
             ?? defaults?.logins.filter { mechanisms.contains($0.mechanism) } ?? []
         guard logins.isEmpty else { return logins }
-        throw ClientSetupError(
+        throw ConfigError(
+            properties.prefix + "authentication.bootstrap.servers",
             "The schema registry must authenticate its clients, but it knows no listener with SASL/PLAIN or SCRAM. Set "
                 + "\(properties.prefix)authentication.bootstrap.servers to such a listener, or set "
                 + "\(properties.prefix)authentication.method=NONE to allow all requests.")

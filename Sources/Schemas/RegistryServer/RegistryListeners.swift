@@ -1,4 +1,3 @@
-public import ClientSetup
 public import Configuration
 public import HTTP
 public import Model
@@ -13,7 +12,7 @@ public struct RegistryListeners: Sendable {
     /// Returns nil if the node serves no registry.
     ///
     /// - Throws: An error if any setting of the registry is invalid.
-    public init?(of node: NodeConfiguration) throws(ClientSetupError) {
+    public init?(of node: NodeConfiguration) throws(ConfigError) {
         guard node.servesSchemaRegistry else { return nil }
         configuration = try RegistryConfiguration(of: node, isServing: true)
     }

@@ -1,6 +1,11 @@
 public import Bytes
 public import Compression
 
+/// An error for a PushTelemetry payload that cannot be decompressed or decoded.
+public struct InvalidTelemetryPayload: Error, Equatable {
+    public let reason: String
+}
+
 /// The data points of one PushTelemetry request.
 public struct PushedMetrics: Equatable, Sendable {
     struct Point: Equatable, Sendable {
@@ -25,15 +30,12 @@ public struct PushedMetrics: Equatable, Sendable {
         _ payload: SharedBytes, codec: CompressionCodec, bytesMax: Int,
         subscription: MergedSubscription
     ) throws(InvalidTelemetryPayload) {
-        let message: SharedBytes
-        do throws(CompressionError) {
-            message = try codec.decompress(payload, limit: bytesMax)
-        } catch {
-            throw InvalidTelemetryPayload(reason: error.description)
-        }
         var decoder = OTLPDecoder(subscription: subscription)
-        try ProtobufReader.forEach(field: 1, in: message) { bytes throws(InvalidTelemetryPayload) in
-            try decoder.readResourceMetrics(bytes)
+        do {
+            let message = try codec.decompress(payload, limit: bytesMax).array[...]
+            try OTLPDecoder.forEach(field: 1, in: message) { try decoder.readResourceMetrics($0) }
+        } catch {
+            throw InvalidTelemetryPayload(reason: "\(error)")
         }
         (points, droppedCount) = (decoder.points, decoder.droppedCount)
     }
@@ -41,7 +43,7 @@ public struct PushedMetrics: Equatable, Sendable {
 
 /// A decoder for the messages of `opentelemetry/proto/metrics/v1/metrics.proto`. It skips unknown fields.
 private struct OTLPDecoder {
-    typealias Failure = InvalidTelemetryPayload
+    typealias Message = ArraySlice<UInt8>
 
     /// The fields of a `Metric` and its `Sum` that apply to all data points.
     private struct Metric {
@@ -57,16 +59,16 @@ private struct OTLPDecoder {
     var resourceAttributes: [ClientSeries.Label] = []
 
     /// Reads a `ResourceMetrics`: 1 is the `Resource`, and 2 is a `ScopeMetrics`, whose field 2 is a `Metric`.
-    mutating func readResourceMetrics(_ message: SharedBytes) throws(Failure) {
+    mutating func readResourceMetrics(_ message: Message) throws {
         var attributes: [ClientSeries.Label] = []
-        try ProtobufReader.forEach(field: 1, in: message) { resource throws(Failure) in
-            try ProtobufReader.forEach(field: 1, in: resource) { pair throws(Failure) in
+        try Self.forEach(field: 1, in: message) { resource in
+            try Self.forEach(field: 1, in: resource) { pair in
                 try Self.readAttribute(pair, into: &attributes)
             }
         }
         resourceAttributes = attributes
-        try ProtobufReader.forEach(field: 2, in: message) { scope throws(Failure) in
-            try ProtobufReader.forEach(field: 2, in: scope) { metric throws(Failure) in
+        try Self.forEach(field: 2, in: message) { scope in
+            try Self.forEach(field: 2, in: scope) { metric in
                 try readMetric(metric)
             }
         }
@@ -74,38 +76,38 @@ private struct OTLPDecoder {
 
     /// Reads a `Metric`: 1 is the name, 5 a `Gauge` and 7 a `Sum`. Field 1 of both is a data point. In a `Sum`, 2 is
     /// the aggregation temporality and 3 is the monotonic flag.
-    private mutating func readMetric(_ message: SharedBytes) throws(Failure) {
+    private mutating func readMetric(_ message: Message) throws {
         var metric = Metric()
-        var data = SharedBytes.empty
-        var reader = ProtobufReader(message)
-        while let field = try reader.next() {
+        var data = Message()
+        var reader = ProtobufWireReader(message)
+        while let field = try reader.field() {
             switch field {
-            case (1, .bytes(let name)): metric.name = String(decoding: name.array, as: UTF8.self)
+            case (1, .bytes(let name)): metric.name = String(decoding: name, as: UTF8.self)
             case (5, .bytes(let bytes)), (7, .bytes(let bytes)): data = bytes
             default: continue
             }
         }
         guard subscription.includes(metric.name) else { return }
-        reader = ProtobufReader(data)
-        while let field = try reader.next() {
+        reader = ProtobufWireReader(data)
+        while let field = try reader.field() {
             switch field {
             case (2, .varint(let temporality)): metric.isDelta = temporality == 1
             case (3, .varint(let flag)): metric.isMonotonic = flag != 0
             default: continue
             }
         }
-        try ProtobufReader.forEach(field: 1, in: data) { point throws(Failure) in
+        try Self.forEach(field: 1, in: data) { point in
             try readPoint(point, of: metric)
         }
     }
 
     /// Reads a `NumberDataPoint`: 4 is a double, 6 is an integer, and 7 is an attribute.
-    private mutating func readPoint(_ message: SharedBytes, of metric: Metric) throws(Failure) {
+    private mutating func readPoint(_ message: Message, of metric: Metric) throws {
         guard points.count < PushedMetrics.pointsMax else { return droppedCount += 1 }
         var attributes = resourceAttributes
         var value: Double?
-        var reader = ProtobufReader(message)
-        while let field = try reader.next() {
+        var reader = ProtobufWireReader(message)
+        while let field = try reader.field() {
             switch field {
             case (4, .fixed64(let bits)): value = Double(bitPattern: bits)
             case (6, .fixed64(let bits)): value = Double(Int64(bitPattern: bits))
@@ -122,15 +124,15 @@ private struct OTLPDecoder {
 
     /// Reads a `KeyValue`: 1 is the key, and 2 is an `AnyValue`. Arrays, maps and bytes have an empty value. The list
     /// grows to at most one entry above the limit, which is enough to reject the series.
-    private static func readAttribute(_ message: SharedBytes, into list: inout [ClientSeries.Label])
-        throws(Failure)
+    private static func readAttribute(_ message: Message, into list: inout [ClientSeries.Label])
+        throws
     {
         guard list.count <= ClientSeries.labelsMax else { return }
         var (name, value) = ("", "")
-        try ProtobufReader.forEach(field: 1, in: message) { name = text($0) }
-        try ProtobufReader.forEach(field: 2, in: message) { any throws(Failure) in
-            var reader = ProtobufReader(any)
-            while let field = try reader.next() {
+        try Self.forEach(field: 1, in: message) { name = text($0) }
+        try Self.forEach(field: 2, in: message) { any in
+            var reader = ProtobufWireReader(any)
+            while let field = try reader.field() {
                 switch field {
                 case (1, .bytes(let bytes)): value = text(bytes)
                 case (2, .varint(let flag)): value = String(flag != 0)
@@ -144,8 +146,16 @@ private struct OTLPDecoder {
     }
 
     /// Decodes a label's text, truncated to the length limit.
-    private static func text(_ bytes: SharedBytes) -> String {
-        String(
-            decoding: bytes[0..<min(bytes.count, ClientSeries.textBytesMax)].array, as: UTF8.self)
+    private static func text(_ bytes: Message) -> String {
+        String(decoding: bytes.prefix(ClientSeries.textBytesMax), as: UTF8.self)
+    }
+
+    /// Calls `body` with each length-delimited field of `message` that has the given number.
+    static func forEach(field: Int32, in message: Message, _ body: (Message) throws -> Void) throws
+    {
+        var reader = ProtobufWireReader(message)
+        while let (number, value) = try reader.field() {
+            if number == field, case .bytes(let bytes) = value { try body(bytes) }
+        }
     }
 }

@@ -78,7 +78,7 @@ extension Controller {
         return CreatedTopic(
             id: id, partitions: Int32(replicas.count),
             replicationFactor: Int16(clamping: replicas.first?.count ?? 0),
-            configs: Settings.topic.filter { !$0.isInternal }.compactMap {
+            configs: SettingTables.topic.filter { !$0.isInternal }.compactMap {
                 TopicConfiguration.resolve($0.name, overrides: configs, broker: broker)
             })
     }

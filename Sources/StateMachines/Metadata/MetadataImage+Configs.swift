@@ -16,10 +16,10 @@ extension ConfigResource {
     /// Returns the definition of one of this resource's configs, or nil if the name is unknown.
     public func setting(named name: String) -> Setting? {
         switch kind {
-        case .topic: Settings.topic(name)
-        case .group: Settings.group(name)
-        case .clientMetrics: Settings.clientMetrics(name)
-        default: Settings.broker(name)
+        case .topic: SettingTables.topic(name)
+        case .group: SettingTables.group(name)
+        case .clientMetrics: SettingTables.clientMetrics(name)
+        default: SettingTables.broker(name)
         }
     }
 }

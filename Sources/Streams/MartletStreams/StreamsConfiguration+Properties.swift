@@ -1,8 +1,9 @@
 internal import ClientRuntime
-internal import ClientSetup
 internal import MartletClient
+internal import Settings
 internal import StreamsCore
 internal import StreamsRuntime
+internal import TextFormats
 
 extension StreamsConfiguration {
     /// Creates a configuration from Kafka's property names, which must include `application.id` and
@@ -14,119 +15,137 @@ extension StreamsConfiguration {
     /// - Throws: ``ApplicationError`` of the kind `invalidConfiguration`.
     public init(properties: [String: String]) throws(ApplicationError) {
         self.init(applicationID: "", bootstrapServers: [])
-        var prefixed: [String: String] = [:]
-        for (key, value) in properties.sorted(by: { $0.key < $1.key }) {
-            let prefix = ["producer.", "consumer.", "main.consumer.", "admin."].first(
-                where: key.hasPrefix)
-            let property = ClientProperty(
-                key: String(key.dropFirst(prefix?.count ?? 0)), value: value)
-            do {
-                if try readProcessingOption(property) || readRuntimeOption(property) { continue }
-            } catch {
-                throw ApplicationError(.invalidConfiguration, "\(error)")
-            }
-            if prefix == nil {
-                kafka.properties[key] = value
-            } else {
-                prefixed[property.key] = value
+        var merged: [String: String] = [:]
+        let prefixes = ["producer.", "consumer.", "main.consumer.", "admin."]
+        func prefixLength(_ key: String) -> Int { prefixes.first(where: key.hasPrefix)?.count ?? 0 }
+        // A property with a prefix overrides the property without it.
+        for key in properties.keys.sorted(by: {
+            (min(prefixLength($0), 1), $0) < (min(prefixLength($1), 1), $1)
+        }) {
+            merged[String(key.dropFirst(prefixLength(key)))] = properties[key]
+        }
+        let reader = SettingsReader(Properties(merged))
+        var unread: Set<String>
+        do {
+            unread = Set(try reader.update(&processing, by: Self.processingSettings))
+            unread.formIntersection(try reader.update(&runtime, by: Self.runtimeSettings))
+        } catch {
+            throw ApplicationError(.invalidConfiguration, error.description)
+        }
+        for (name, value) in merged.sorted(by: <) where unread.contains(name) {
+            switch name {
+            case _ where name.hasPrefix("client.tag."):
+                runtime.clientTags[String(name.dropFirst("client.tag.".count))] = value
+            case "num.standby.replicas", "session.timeout.ms", "heartbeat.interval.ms":
+                warnings.append(
+                    "\(name) is ignored. Set the group's streams.\(name) on the brokers.")
+            case "group.protocol", "group.instance.id":
+                guard value.lowercased() != "streams" else { break }
+                warnings.append(
+                    "\(name) is ignored. Threads are dynamic members of a streams group (KIP-1071)."
+                )
+            default: kafka.properties[name] = value
             }
         }
-        kafka.properties.merge(prefixed) { $1 }
     }
 
-    private mutating func readProcessingOption(_ property: ClientProperty) throws -> Bool {
-        switch property.key {
-        case "application.id": processing.applicationID = property.value
-        case "max.task.idle.ms":
-            processing.maxTaskIdle = property.value == "-1" ? nil : try property.timeout()
-        case "buffered.records.per.partition":
-            processing.bufferedRecordsPerPartition = try property.number()
-        case "quiet.input.timeout.ms": processing.quietInputTimeout = try property.timeout()
-        case "errors.dead.letter.queue.topic.name": processing.deadLetterTopic = property.value
-        case "deserialization.exception.handler", "default.deserialization.exception.handler":
-            processing.deserializationErrorHandler = try property.choice([
-                "LogAndFailExceptionHandler": .fail, "LogAndContinueExceptionHandler": .resume,
-            ])
-        case "processing.exception.handler":
-            processing.processingErrorHandler = try property.choice([
-                "LogAndFailProcessingExceptionHandler": .fail,
-                "LogAndContinueProcessingExceptionHandler": .resume,
-            ])
-        case "production.exception.handler", "default.production.exception.handler":
-            processing.productionErrorHandler = try property.choice([
-                "DefaultProductionExceptionHandler": .fail
-            ])
-        case "default.timestamp.extractor":
-            processing.timestampPolicy = try property.choice([
-                "FailOnInvalidTimestamp": .failOnInvalid,
-                "LogAndSkipOnInvalidTimestamp": .skipInvalid,
-                "UsePartitionTimeOnInvalidTimestamp": .usePartitionTime,
-                "WallclockTimestampExtractor": .wallClock,
-            ])
-        default: return false
-        }
-        return true
+    private static let processingSettings: [FieldSetting<ProcessingOptions>] =
+        [
+            .init(\.applicationID, .string("application.id")),
+            .init(
+                \.maxTaskIdle,
+                ConfigKey.milliseconds("max.task.idle.ms", minimum: -1).map {
+                    $0 < .zero ? nil : min($0, .milliseconds(1 << 40))
+                }),
+            .init(
+                \.bufferedRecordsPerPartition, .int("buffered.records.per.partition", minimum: 0)),
+            .init(\.quietInputTimeout, .timeout("quiet.input.timeout.ms")),
+            .init(\.deadLetterTopic, .string("errors.dead.letter.queue.topic.name")),
+            .init(
+                \.processingErrorHandler,
+                .javaClass(
+                    "processing.exception.handler",
+                    [
+                        "LogAndFailProcessingExceptionHandler": .fail,
+                        "LogAndContinueProcessingExceptionHandler": .resume,
+                    ])),
+            .init(
+                \.timestampPolicy,
+                .javaClass(
+                    "default.timestamp.extractor",
+                    [
+                        "FailOnInvalidTimestamp": .failOnInvalid,
+                        "LogAndSkipOnInvalidTimestamp": .skipInvalid,
+                        "UsePartitionTimeOnInvalidTimestamp": .usePartitionTime,
+                        "WallclockTimestampExtractor": .wallClock,
+                    ])),
+        ] + handlerSettings(prefix: "default.") + handlerSettings(prefix: "")
+
+    /// Returns the handlers whose names had the prefix `default.` before KIP-1056.
+    private static func handlerSettings(prefix: String) -> [FieldSetting<ProcessingOptions>] {
+        [
+            .init(
+                \.deserializationErrorHandler,
+                .javaClass(
+                    prefix + "deserialization.exception.handler",
+                    [
+                        "LogAndFailExceptionHandler": .fail,
+                        "LogAndContinueExceptionHandler": .resume,
+                    ])),
+            .init(
+                \.productionErrorHandler,
+                .javaClass(
+                    prefix + "production.exception.handler",
+                    ["DefaultProductionExceptionHandler": .fail])),
+        ]
     }
 
-    private mutating func readRuntimeOption(_ property: ClientProperty) throws -> Bool {
-        func bytes() throws -> Int { try property.number(in: 0...1 << 50) }
-        switch property.key {
-        case "processing.guarantee":
-            runtime.guarantee = try property.choice([
-                "at_least_once": .atLeastOnce, "exactly_once_v2": .exactlyOnce,
-            ])
-        case "num.stream.threads":
-            runtime.threadCount = try property.number(in: 1...RuntimeOptions.threadsMax)
-        case "commit.interval.ms": runtime.commitInterval = try property.timeout()
-        case "state.dir": runtime.stateDirectory = property.value
-        case "state.cleanup.delay.ms": runtime.stateCleanupDelay = try property.timeout()
-        case "allow.orphaned.state": runtime.allowsOrphanedState = try property.flag()
-        case "replication.factor":
-            runtime.replicationFactor =
-                property.value == "-1" ? nil : Int16(try property.number(in: 1...32767))
-        case "repartition.purge.interval.ms":
-            runtime.repartitionPurgeInterval = try property.timeout()
-        case "statestore.cache.max.bytes", "cache.max.bytes.buffering":
-            runtime.cacheBytes = try bytes()
-        case "input.buffer.max.bytes": runtime.inputBufferBytes = try bytes()
-        case "statestore.uncommitted.max.bytes": runtime.uncommittedBytes = try bytes()
-        case "statestore.memory.max.bytes": runtime.storeMemoryBytes = try bytes()
-        case "application.server":
-            do {
-                let address = try ServerAddress(property.value)
-                runtime.applicationServer = HostInfo(host: address.host, port: address.port)
-            } catch {
-                throw property.invalid("must be host:port")
-            }
-        case "task.timeout.ms": runtime.taskTimeout = try property.timeout()
-        case "max.poll.interval.ms": runtime.maxPollInterval = try property.timeout()
-        case "missing.topic.timeout.ms": runtime.missingTopicTimeout = try property.timeout()
-        case let key where key.hasPrefix("client.tag."):
-            runtime.clientTags[String(key.dropFirst("client.tag.".count))] = property.value
-        case "num.standby.replicas", "session.timeout.ms", "heartbeat.interval.ms":
-            warnings.append(
-                "\(property.key) is ignored. Set the group's streams.\(property.key) on the brokers."
-            )
-        case "group.protocol", "group.instance.id":
-            guard property.value.lowercased() != "streams" else { break }
-            warnings.append(
-                "\(property.key) is ignored. Threads are dynamic members of a streams group (KIP-1071)."
-            )
-        default: return false
-        }
-        return true
+    private static let runtimeSettings: [FieldSetting<RuntimeOptions>] = [
+        .init(
+            \.guarantee,
+            .choice(
+                "processing.guarantee",
+                of: [("at_least_once", .atLeastOnce), ("exactly_once_v2", .exactlyOnce)])),
+        .init(\.threadCount, .int("num.stream.threads", in: 1...RuntimeOptions.threadsMax)),
+        .init(\.commitInterval, .timeout("commit.interval.ms")),
+        .init(\.stateDirectory, .string("state.dir")),
+        .init(\.stateCleanupDelay, .timeout("state.cleanup.delay.ms")),
+        .init(\.allowsOrphanedState, .boolean("allow.orphaned.state")),
+        .init(\.replicationFactor, replicationFactor),
+        .init(\.repartitionPurgeInterval, .timeout("repartition.purge.interval.ms")),
+        .init(\.cacheBytes, bytes("cache.max.bytes.buffering")),
+        .init(\.cacheBytes, bytes("statestore.cache.max.bytes")),
+        .init(\.inputBufferBytes, bytes("input.buffer.max.bytes")),
+        .init(\.uncommittedBytes, bytes("statestore.uncommitted.max.bytes")),
+        .init(\.storeMemoryBytes, bytes("statestore.memory.max.bytes")),
+        .init(\.applicationServer, applicationServer),
+        .init(\.taskTimeout, .timeout("task.timeout.ms")),
+        .init(\.maxPollInterval, .timeout("max.poll.interval.ms")),
+        .init(\.missingTopicTimeout, .timeout("missing.topic.timeout.ms")),
+    ]
+
+    private static func bytes(_ name: String) -> ConfigKey<Int> { .long(name, in: 0...1 << 50) }
+
+    private static let replicationFactor: ConfigKey<Int16?> = ConfigKey.int(
+        "replication.factor", in: -1...32767
+    )
+    .require("The value must be positive, or -1 for the broker's default.") { $0 != 0 }
+    .map { $0 < 0 ? nil : Int16($0) }
+
+    private static let applicationServer = ConfigKey<HostInfo>(
+        "application.server", allowed: "host:port"
+    ) {
+        (try? ServerAddress($0)).map { HostInfo(host: $0.host, port: $0.port) }
     }
 }
 
-extension ClientProperty {
-    /// Returns the option that matches the property's value. The package of a Java class name is ignored.
-    fileprivate func choice<Value>(_ choices: KeyValuePairs<String, Value>) throws(ClientSetupError)
-        -> Value
+extension ConfigKey where Parsed: Sendable {
+    /// Returns a setting that names one of these Java classes. The package of the class is ignored.
+    fileprivate static func javaClass(_ name: String, _ choices: KeyValuePairs<String, Parsed>)
+        -> Self
     {
-        guard let match = choices.first(where: { $0.key == value.split(separator: ".").last ?? "" })
-        else {
-            throw invalid("must be one of \(choices.map(\.key).joined(separator: ", "))")
+        Self(name, allowed: "one of: " + choices.map(\.key).joined(separator: ", ")) { text in
+            choices.first { $0.key == text.split(separator: ".").last ?? "" }?.value
         }
-        return match.value
     }
 }

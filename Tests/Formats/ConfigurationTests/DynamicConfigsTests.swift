@@ -3,6 +3,7 @@ import Testing
 import TextFormats
 
 @testable import Configuration
+@testable import Settings
 
 @Suite("Dynamic broker configs")
 struct DynamicConfigsTests {
@@ -74,7 +75,7 @@ struct DynamicConfigsTests {
     {
         func names(_ mode: Setting.UpdateMode) -> Set<String> {
             Set(
-                Settings.broker.filter {
+                SettingTables.broker.filter {
                     $0.update == mode && !$0.documentation.hasPrefix("Martlet only")
                 }.map(\.name))
         }

@@ -31,7 +31,7 @@ struct InvalidConfigurationInputTests {
         ]
         var accepted = 0
         var random = PRNG(seed: 2)
-        for setting in Settings.broker {
+        for setting in SettingTables.broker {
             for value in values.shuffled(using: &random).prefix(3) {
                 var properties = try Properties(parsing: NodeConfigurationTests.combined)
                 properties[setting.name] = value
@@ -63,7 +63,7 @@ struct InvalidConfigurationInputTests {
         let values = [
             "", "-1", "0", "9223372036854775807", "x", "compact", "delete,compact", "0.1",
         ]
-        for setting in Settings.topic {
+        for setting in SettingTables.topic {
             for value in values {
                 let overrides = [setting.name: value]
                 guard

@@ -55,7 +55,7 @@ struct SettingResolutionTests {
     }
 
     @Test func `each topic default equals the default inherited from the broker setting`() {
-        for setting in Settings.topic where setting.brokerName != nil {
+        for setting in SettingTables.topic where setting.brokerName != nil {
             let resolved = TopicConfiguration.resolve(
                 setting.name, overrides: [:], broker: BrokerSettings())
             #expect(resolved?.value == setting.defaultText, "\(setting.name)")

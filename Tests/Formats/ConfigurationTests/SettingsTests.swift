@@ -4,7 +4,9 @@ import Testing
 
 @Suite("Settings table")
 struct SettingsTests {
-    static let all = Settings.broker + Settings.topic + Settings.group + Settings.clientMetrics
+    static let all =
+        SettingTables.broker + SettingTables.topic + SettingTables.group
+        + SettingTables.clientMetrics
 
     @Test func `every default value passes its setting's validation`() {
         for setting in Self.all {
@@ -24,7 +26,7 @@ struct SettingsTests {
             "internal.metadata.log.segment.bytes", "sasl.login.connect.timeout.ms",
             "sasl.login.read.timeout.ms", "balancer.request.throttle",
         ]
-        for setting in Settings.broker where !mayBeUnset.contains(setting.name) {
+        for setting in SettingTables.broker where !mayBeUnset.contains(setting.name) {
             switch setting.kind {
             case .boolean, .int, .short, .long, .double:
                 #expect(setting.defaultText != nil, "\(setting.name)")
@@ -34,9 +36,9 @@ struct SettingsTests {
     }
 
     @Test func `each topic setting has the same type as its broker-level default`() {
-        for setting in Settings.topic {
+        for setting in SettingTables.topic {
             guard let name = setting.brokerName else { continue }
-            #expect(Settings.broker(name)?.kind == setting.kind, "\(setting.name)")
+            #expect(SettingTables.broker(name)?.kind == setting.kind, "\(setting.name)")
         }
     }
 
@@ -48,10 +50,10 @@ struct SettingsTests {
     }
 
     @Test func `the settings tables have as many entries as Kafka defines`() {
-        #expect(Settings.broker.count >= 378)
-        #expect(Settings.topic.count == 43)
-        #expect(Settings.group.count == 27)
-        #expect(Settings.clientMetrics.count == 3)
+        #expect(SettingTables.broker.count >= 378)
+        #expect(SettingTables.topic.count == 43)
+        #expect(SettingTables.group.count == 27)
+        #expect(SettingTables.clientMetrics.count == 3)
     }
 
     @Test(arguments: [
@@ -61,11 +63,11 @@ struct SettingsTests {
     func `the closest known name is suggested for a misspelled setting`(
         misspelled: String, expected: String
     ) {
-        #expect(Settings.closestName(to: misspelled, in: Settings.broker) == expected)
+        #expect(SettingTables.broker.nearestName(to: misspelled) == expected)
     }
 
     @Test func `no suggestion is made for a name that resembles no setting`() {
-        #expect(Settings.closestName(to: "colour.of.the.bikeshed", in: Settings.broker) == nil)
+        #expect(SettingTables.broker.nearestName(to: "colour.of.the.bikeshed") == nil)
     }
 
     @Test(arguments: [
@@ -77,7 +79,7 @@ struct SettingsTests {
     func `an invalid value is rejected with the setting name and value in the error`(
         name: String, value: String
     ) throws {
-        let setting = try #require(Settings.broker(name))
+        let setting = try #require(SettingTables.broker(name))
         let problem = #expect(throws: ConfigError.self) { try setting.check(value) }
         #expect(problem?.description.contains(value) ?? false)
         #expect(problem?.description.contains(name) ?? false)
@@ -94,7 +96,7 @@ struct SettingsTests {
         #expect(SettingKind.double.canonical("0.50") == "0.5")
         #expect(SettingKind.double.canonical("1e20") == "1.0E20")
         #expect(
-            Settings.broker("log.cleaner.io.max.bytes.per.second")?.defaultText
+            SettingTables.broker("log.cleaner.io.max.bytes.per.second")?.defaultText
                 == "1.7976931348623157E308")
     }
 }

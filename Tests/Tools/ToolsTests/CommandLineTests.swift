@@ -137,7 +137,7 @@ struct JSONOutputTests {
     @Test
     func `JSON documents keep key order and 64-bit integers, and use null for unknown values`() {
         let rack: String? = nil
-        let document: JSONOutputValue = [
+        let document: JSONValue = [
             "offset": Offset(Int64.max), "leader": BrokerID.none, "rack": rack,
             "ids": [BrokerID(0)], "name": "a\"\\\n\u{1}é",
         ]

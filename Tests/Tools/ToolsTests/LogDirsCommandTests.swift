@@ -1,7 +1,7 @@
 import Model
 import TestSupport
 import Testing
-
+import TextFormats
 @testable import AdminTools
 @testable import ClientCore
 @testable import ClientRuntime

@@ -114,7 +114,9 @@ struct MigrationChecksTests {
     }
 
     @Test func `every setting that is listed as having no effect exists`() {
-        #expect(Settings.withoutEffect.flatMap(\.names).filter { Settings.broker($0) == nil } == [])
+        #expect(
+            SettingTables.withoutEffect.flatMap(\.names).filter { SettingTables.broker($0) == nil }
+                == [])
     }
 
     @Test func `feature levels outside the supported ranges block the migration`() {

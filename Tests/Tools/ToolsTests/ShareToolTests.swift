@@ -133,12 +133,12 @@ struct ShareToolTests {
         )
         let members = VerifiableShareConsumerRun.acknowledged(failed, countsTypes: true).members
         #expect(
-            JSONOutputValue.object(members).rendered.hasSuffix(#""success":false,"error":"late"}"#))
+            members.rendered.hasSuffix(#""success":false,"error":"late"}"#))
         let record = ConsumerRecord(
             partition: letters, offset: 7, timestamp: .none, timestampType: .createTime,
             leaderEpoch: .none, key: nil, value: nil, headers: [])
         #expect(
-            JSONOutputValue.object(VerifiableShareConsumerRun.consumed([record])).rendered
+            VerifiableShareConsumerRun.consumed([record]).rendered
                 == #"{"count":1,"partitions":[{"topic":"letters","partition":0,"count":1,"offsets":[7]}]}"#
         )
     }

@@ -2,6 +2,7 @@ public import ClientRuntime
 internal import ClientSetup
 internal import Model
 internal import SASL
+internal import Settings
 public import TextFormats
 
 /// A validated `KafkaConfiguration`. Typed fields become properties first, so both forms share the tools' parsers.
@@ -30,20 +31,32 @@ package struct ResolvedConfiguration: Sendable {
         do { try readProperties(sasl: configuration.sasl) } catch { throw KafkaError(error) }
     }
 
+    /// The names of all properties except those that start with `ssl.` or `sasl.`.
+    private static let knownNames: [String] = [
+        ["bootstrap.servers", "group.id", "security.protocol"],
+        ClientConfiguration.settings.map(\.entry.name),
+        ProducerConfiguration.settings.map(\.entry.name),
+        ConsumerConfiguration.settings.map(\.entry.name),
+        GroupConfiguration.settings.map(\.entry.name),
+        ShareConfiguration.settings.map(\.entry.name),
+    ].flatMap { $0 }
+
     /// Reads the common properties, and validates those of producers and consumers.
-    private mutating func readProperties(sasl: KafkaConfiguration.SASL?) throws(ClientSetupError) {
+    private mutating func readProperties(sasl: KafkaConfiguration.SASL?) throws(ConfigError) {
         var producer = ProducerConfiguration()
         var consumer = ConsumerConfiguration()
         var group = GroupConfiguration(id: Identifier(properties["group.id"] ?? "group"))
         var share = ShareConfiguration(groupID: group.id)
-        var unread = Set(try client.update(from: properties))
-        unread.formIntersection(try producer.update(from: properties))
-        unread.formIntersection(try consumer.update(from: properties))
-        unread.formIntersection(try group.update(from: properties))
-        unread.formIntersection(try share.update(from: properties))
-        unread.subtract(["bootstrap.servers", "group.id", "security.protocol"])
-        var warnings = unread.sorted().filter { !$0.hasPrefix("ssl.") && !$0.hasPrefix("sasl.") }
-            .map { "\($0): The client does not know this property and ignores it." }
+        try client.update(from: properties)
+        try producer.update(from: properties)
+        try consumer.update(from: properties)
+        try group.update(from: properties)
+        try share.update(from: properties)
+        let known = Self.knownNames
+        var warnings = Set(properties.keys).subtracting(known).sorted().filter {
+            !$0.hasPrefix("ssl.") && !$0.hasPrefix("sasl.")
+        }
+        .map { Setting.unknownNameWarning($0, among: known) }
         try client.updateSecurity(from: properties, warn: { warnings.append($0) })
         self.warnings = warnings
         guard let sasl, let mechanism = SASLMechanism(name: sasl.mechanism) else { return }
@@ -51,7 +64,7 @@ package struct ResolvedConfiguration: Sendable {
             client.credentials = try ClientCredentials(
                 mechanism, options: ["username": sasl.username, "password": sasl.password])
         } catch {
-            throw ClientSetupError("The SASL user name and password must not be empty.")
+            throw ConfigError("sasl", "The SASL user name and password must not be empty.")
         }
     }
 
@@ -89,7 +102,7 @@ package struct ResolvedConfiguration: Sendable {
 }
 
 extension KafkaError {
-    fileprivate init(_ error: ClientSetupError) {
+    fileprivate init(_ error: ConfigError) {
         self.init(.invalidConfiguration, error.description)
     }
 }
@@ -119,8 +132,7 @@ extension KafkaConfiguration {
             "ssl.keystore.location": tls?.identityFile,
             "ssl.keystore.type": tls?.identityFile == nil ? nil : "PEM",
         ]
-        var merged = Properties()
-        for key in properties.keys.sorted() { merged[key] = properties[key] }
+        var merged = Properties(properties)
         for (key, value) in overrides where value != nil { merged[key] = value }
         return merged
     }

@@ -64,7 +64,7 @@ public struct SourceOffset: Hashable, Sendable, ExpressibleByDictionaryLiteral,
         case .null: .null
         case .boolean(let flag): .bool(flag)
         case .string(let text): .string(text)
-        case .int8, .int16, .int32, .int64: value.integer.map { .number(JSONNumber($0)) }
+        case .int8, .int16, .int32, .int64: value.integer.map { .integer($0) }
         case .float32(let number): JSONNumber(text: number.javaText).map(JSONValue.number)
         case .float64(let number): JSONNumber(text: number.javaText).map(JSONValue.number)
         case .bytes, .array, .map, .struct, .decimal, .date, .time, .timestamp: nil

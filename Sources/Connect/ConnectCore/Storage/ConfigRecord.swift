@@ -36,36 +36,36 @@ public enum ConfigRecord: Hashable, Sendable {
         case .connector(let name, let settings):
             return (
                 "connector-\(name)",
-                settings.map { JSONValue(["properties": JSONValue(settings: $0)]) }
+                settings.map { JSONValue(fields: ["properties": JSONValue(settings: $0)]) }
             )
         case .task(let job, let settings):
-            return ("task-\(job)", JSONValue(["properties": JSONValue(settings: settings)]))
+            return ("task-\(job)", JSONValue(fields: ["properties": JSONValue(settings: settings)]))
         case .commit(let name, let count):
-            return ("commit-\(name)", JSONValue(["tasks": .integer(count)]))
+            return ("commit-\(name)", JSONValue(fields: ["tasks": .integer(count)]))
         case .targetState(let name, let state):
             // Workers before Kafka 3.5 read only `state`, and do not know STOPPED.
             let value = state.map {
-                JSONValue([
+                JSONValue(fields: [
                     "state": .string($0 == .stopped ? "PAUSED" : $0.rawValue),
                     "state.v2": .string($0.rawValue),
                 ])
             }
             return ("target-state-\(name)", value)
         case .fencing(let name, let count):
-            return ("tasks-fencing-\(name)", JSONValue(["task-count": .integer(count)]))
+            return ("tasks-fencing-\(name)", JSONValue(fields: ["task-count": .integer(count)]))
         case .restart(let name, let includesTasks, let onlyFailed):
-            let value = JSONValue([
+            let value = JSONValue(fields: [
                 "include-tasks": .bool(includesTasks), "only-failed": .bool(onlyFailed),
             ])
             return ("restart-connector-\(name)", value)
         case .sessionKey(let key):
-            let value = JSONValue([
+            let value = JSONValue(fields: [
                 "key": .string(key.secret.base64), "algorithm": .string(key.algorithm),
                 "creation-timestamp": .integer(key.createdAt.rawValue),
             ])
             return ("session-key", value)
         case .loggerLevel(let name, let level):
-            return ("logger-cluster-\(name)", JSONValue(["level": .string(level)]))
+            return ("logger-cluster-\(name)", JSONValue(fields: ["level": .string(level)]))
         }
     }
 

@@ -18,12 +18,12 @@ public struct TaskActivity: Hashable, Sendable {
     /// The JSON members `retrying`, `progress` and `warnings` of a status. Members without a value are omitted.
     package var members: [JSONValue.Member] {
         let progress = progress.map {
-            JSONValue([
+            JSONValue(fields: [
                 "activity": .string($0.activity), "completed": .integer($0.completed),
                 "total": $0.total.map { .integer($0) },
             ])
         }
-        return JSONValue([
+        return JSONValue(fields: [
             "retrying": retryCause.map(JSONValue.string), "progress": progress,
             "warnings": warnings.isEmpty ? nil : .array(warnings.map(JSONValue.string)),
         ]).members ?? []
@@ -82,7 +82,7 @@ public enum StatusRecord: Hashable, Sendable {
         switch self {
         case .job(let job, let status):
             let value = status.map {
-                let standard = JSONValue([
+                let standard = JSONValue(fields: [
                     "state": .string($0.state.rawValue), "trace": .nullable($0.trace),
                     "worker_id": .string($0.workerID), "generation": .integer($0.generation),
                     "version": .nullable($0.version),
@@ -93,14 +93,14 @@ public enum StatusRecord: Hashable, Sendable {
             return LogEntry(key: SharedBytes(utf8: key), value: value?.bytes)
         case .topic(let topic, let job, let time):
             let value = time.map {
-                JSONValue([
+                JSONValue(fields: [
                     "name": .string(topic), "connector": .string(job.connector),
                     "task": .integer(job.task ?? 0), "discoverTimestamp": .integer($0.rawValue),
                 ])
             }
             return LogEntry(
                 key: SharedBytes(utf8: "status-topic-\(topic):connector-\(job.connector)"),
-                value: value.map { JSONValue(["topic": $0]).bytes })
+                value: value.map { JSONValue(fields: ["topic": $0]).bytes })
         }
     }
 

@@ -2,26 +2,9 @@ package import Bytes
 package import TextFormats
 
 extension JSONValue {
-    /// Creates an object with these members in order. A nil value omits the member.
-    package init(_ members: KeyValuePairs<String, JSONValue?>) {
-        self = .object(
-            members.compactMap { name, value in value.map { Member(name: name, value: $0) } })
-    }
-
     /// Creates an object of strings, sorted by name.
     package init(settings: JobSettings) {
-        let sorted = settings.sorted { $0.key < $1.key }
-        self = .object(sorted.map { Member(name: $0.key, value: .string($0.value)) })
-    }
-
-    /// Parses UTF-8 text. Returns nil if it is not JSON.
-    package init?(bytes: SharedBytes) {
-        guard let text = bytes.utf8 else { return nil }
-        do { try self.init(parsing: text) } catch { return nil }
-    }
-
-    package static func integer(_ value: some BinaryInteger) -> JSONValue {
-        .number(JSONNumber(value))
+        self.init(entries: settings.sorted(by: <))
     }
 
     /// Returns a string, or `null` for nil.

@@ -1,3 +1,5 @@
+internal import ClientRuntime
+internal import ClientSetup
 internal import Configuration
 internal import ConnectAPI
 internal import ConnectWorker
@@ -20,7 +22,8 @@ struct SettingScope {
         if let security = Self.securityName(in: own) {
             // The table lacks some client security settings, so only a probable misspelling causes a warning.
             guard !Self.securityNames.contains(security),
-                let near = Self.nearest(to: security, in: Self.securityNames, limit: 2)
+                let near = EditDistance.optimalStringAlignment.nearest(
+                    to: security, among: Self.securityNames, limit: 2)
             else { return nil }
             return "\(start) Did you mean \(name.dropLast(security.count))\(near)?"
         }
@@ -31,7 +34,8 @@ struct SettingScope {
         }
         // KIP-629 renamed these settings, and Kafka 4.0 removed their former names.
         let current = own.replacing(".blacklist", with: ".exclude")
-        let near = Self.nearest(to: current, in: names, limit: min(own.utf8.count / 4, 3))
+        let near = EditDistance.optimalStringAlignment.nearest(
+            to: current, among: names, limit: min(own.utf8.count / 4, 3))
         return "\(start) \(near.map { "Did you mean \(prefix)\($0)?" } ?? advice)"
     }
 
@@ -44,34 +48,20 @@ struct SettingScope {
         return words.first == "ssl" || words.first == "sasl" ? words.joined(separator: ".") : nil
     }
 
-    private static func nearest(to name: String, in names: Set<String>, limit: Int) -> String? {
-        names.compactMap { known in
-            EditDistance.optimalStringAlignment.between(name, known, limit: limit).map {
-                ($0, known)
-            }
-        }.min { $0 < $1 }?.1
-    }
 }
 
 extension SettingScope {
     private static let securityNames = Set(
-        Settings.broker.map(\.name).filter(isConnectionSetting) + ["sasl.mechanism"])
+        SettingTables.broker.map(\.name).filter(isConnectionSetting) + ["sasl.mechanism"])
     private static let connectionNames = ["bootstrap.servers", "security.protocol"]
     /// The settings that `ClientSetup` reads for all clients, for a consumer without a group, and for a producer.
-    private static let clientNames = [
-        "client.id", "request.timeout.ms", "default.api.timeout.ms", "retry.backoff.ms",
-        "retry.backoff.max.ms", "reconnect.backoff.ms", "reconnect.backoff.max.ms",
-        "metadata.max.age.ms", "socket.connection.setup.timeout.ms",
-    ]
-    private static let consumerNames = [
-        "isolation.level", "fetch.min.bytes", "fetch.max.wait.ms", "fetch.max.bytes",
-        "max.partition.fetch.bytes", "check.crcs", "client.rack", "auto.offset.reset",
-    ]
-    private static let producerNames = [
-        "acks", "enable.idempotence", "batch.size", "linger.ms", "buffer.memory", "max.block.ms",
-        "delivery.timeout.ms", "max.request.size", "max.in.flight.requests.per.connection",
-        "compression.type", "transaction.timeout.ms",
-    ]
+    private static let clientNames = ClientConfiguration.settings.map(\.entry.name)
+    private static let consumerNames = ConsumerConfiguration.settings.map(\.entry.name).filter {
+        $0 != "allow.auto.create.topics"
+    }
+    private static let producerNames = ProducerConfiguration.settings.map(\.entry.name).filter {
+        $0 != "transactional.id"
+    }
     static let workerNames = (WorkerSetting.common + WorkerSetting.distributed).entries.map(\.name)
 
     /// Returns the names of the settings of the three kinds of clients, such as `consumer.client.id`.

@@ -10,7 +10,7 @@ struct ConnectorValidation {
     private let plugin: Plugin
     private let raw: JobSettings
     private var values: JobSettings
-    private var entries: [ConfigEntry] = []
+    private var entries: [Setting] = []
     private(set) var problems: [ConfigProblem] = []
 
     /// Validates the unresolved settings `raw`. The call blocks, because a connector may check its external system.
@@ -253,7 +253,7 @@ struct ConnectorValidation {
         var all = entries
         for problem in problems where !all.contains(where: { $0.name == problem.name }) {
             var entry = ConfigKey.string(problem.name, "").optional().entry
-            entry.isSecret = plugin.descriptor.config.isSecret(problem.name)
+            entry.isSensitive = plugin.descriptor.config.isSecret(problem.name)
             all.append(entry)
         }
         var groups: [String] = []
@@ -262,28 +262,29 @@ struct ConnectorValidation {
         }
         let configs = all.map { entry in
             let text =
-                raw[entry.name].map { entry.isSecret ? Password.mask : $0 } ?? entry.defaultText
-            let value = JSONValue([
+                raw[entry.name].map { entry.isSensitive ? Password.mask : $0 } ?? entry.defaultText
+            let value = JSONValue(fields: [
                 "name": .string(entry.name), "value": .nullable(text),
                 "recommended_values": .array(entry.recommendedValues.map(JSONValue.string)),
                 "errors": .array(
                     problems.filter { $0.name == entry.name }.map { .string($0.message) }),
                 "visible": .bool(true),
             ])
-            return JSONValue(["definition": entry.json, "value": value])
+            return JSONValue(fields: ["definition": entry.json, "value": value])
         }
-        return JSONValue([
+        return JSONValue(fields: [
             "name": .string(plugin.descriptor.className), "error_count": .integer(problems.count),
             "groups": .array(groups.map(JSONValue.string)), "configs": .array(configs),
         ])
     }
 }
 
-extension ConfigEntry {
+extension Setting {
     /// The definition in the format of Kafka's `ConfigKeyInfo`.
     var json: JSONValue {
-        JSONValue([
-            "name": .string(name), "type": .string(kind.rawValue), "required": .bool(isRequired),
+        JSONValue(fields: [
+            "name": .string(name), "type": .string(kind.name.uppercased()),
+            "required": .bool(isRequired),
             "default_value": .nullable(defaultText), "importance": .string(importance.rawValue),
             "documentation": .string(documentation), "group": .nullable(group),
             "width": .string("NONE"),

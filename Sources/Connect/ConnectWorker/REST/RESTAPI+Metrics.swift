@@ -1,9 +1,10 @@
+internal import Bytes
 internal import ConnectAPI
 internal import ConnectCore
 internal import HTTP
 internal import Model
 internal import Platform
-internal import Telemetry
+internal import TextFormats
 
 /// The metrics of a worker and its tasks, under the Prometheus form of Kafka's JMX names (KIP-196).
 extension RESTAPI {
@@ -11,11 +12,11 @@ extension RESTAPI {
         let (current, now) = (try snapshot(), SystemClock.monotonic())
         let (jobs, recorded) = (current.assignedJobs.sorted(), worker.metrics.snapshot)
         let tasks = jobs.filter(\.isTask).map { ($0, recorded[$0] ?? WorkerMetrics.TaskMetrics()) }
-        var page = MetricsPage()
+        var page = PrometheusWriter(prefix: "kafka_connect_")
         page.addWorker(jobs, startups: worker.metrics.startupCounts)
         page.addRebalances(current, now: now)
         page.addStates(jobs, current)
-        page.begin("connector_metrics_info", "gauge", "1 for each connector on this worker.")
+        page.begin("connector_metrics_info", .gauge, "1 for each connector on this worker.")
         for job in jobs where !job.isTask {
             guard let connector = current.config.connectors[job.connector] else { continue }
             let labels = [
@@ -28,15 +29,21 @@ extension RESTAPI {
         page.addCounters(tasks, now: now)
         page.addStatistics(tasks, now: now)
         for (family, samples) in worker.pluginMetrics.families {
-            page.begin(family.name, family.isCounter ? "counter" : "gauge", family.help)
+            page.begin(family.name, family.isCounter ? .counter : .gauge, family.help)
             for sample in samples { page.add(sample.value, labels: sample.labels) }
         }
-        return HTTPResponse(
-            status: 200, text: page.text, contentType: PrometheusEncoder.contentType)
+        let text = String(decoding: page.finish().array, as: UTF8.self)
+        return HTTPResponse(status: 200, text: text, contentType: PrometheusWriter.contentType)
     }
 }
 
-extension MetricsPage {
+extension Job {
+    var metricLabels: PrometheusWriter.Labels {
+        [("connector", connector)] + (task.map { [("task", String($0))] } ?? [])
+    }
+}
+
+extension PrometheusWriter {
     fileprivate typealias Tasks = [(Job, WorkerMetrics.TaskMetrics)]
 
     fileprivate mutating func addWorker(_ jobs: [Job], startups: [WorkerMetrics.Startup: Int]) {
@@ -52,7 +59,7 @@ extension MetricsPage {
                 ("failure", "failed", failures),
             ] {
                 begin(
-                    prefix + "startup_\(name)_total", "counter",
+                    prefix + "startup_\(name)_total", .counter,
                     "Starts of a \(kind) that \(outcome).")
                 add(count)
             }
@@ -67,10 +74,10 @@ extension MetricsPage {
             prefix + "rebalancing", "1 while the worker is rebalancing.",
             membership.isStable ? 0 : 1)
         begin(
-            prefix + "completed_rebalances_total", "counter",
+            prefix + "completed_rebalances_total", .counter,
             "Rebalances that this worker completed.")
         add(membership.rebalanceCount)
-        begin(prefix + "leader_name", "gauge", "1 for the URL of the group's leader.")
+        begin(prefix + "leader_name", .gauge, "1 for the URL of the group's leader.")
         if let url = membership.assignment?.leaderURL { add(1, labels: [("leader_name", url)]) }
         guard let times = current.rebalanceTimes else { return }
         gauge(
@@ -92,7 +99,7 @@ extension MetricsPage {
         for (name, isTask) in [
             ("connector_metrics_status", false), ("connector_task_metrics_status", true),
         ] {
-            begin(name, "gauge", "1 for the current state.")
+            begin(name, .gauge, "1 for the current state.")
             for job in jobs where job.isTask == isTask {
                 add(1, labels: job.metricLabels + [("status", state(job).rawValue.lowercased())])
             }
@@ -106,7 +113,7 @@ extension MetricsPage {
         ] {
             let word = wanted?.rawValue.lowercased() ?? "total"
             begin(
-                "connect_worker_metrics_connector_\(word)_task_count", "gauge",
+                "connect_worker_metrics_connector_\(word)_task_count", .gauge,
                 "The connector's \(word) tasks on this worker.")
             for (name, all) in states.sorted(by: { $0.key < $1.key }) {
                 add(all.count { $0 == wanted ?? $0 }, labels: [("connector", name)])
@@ -116,19 +123,19 @@ extension MetricsPage {
 
     fileprivate mutating func addCounters(_ tasks: Tasks, now: Instant) {
         for counter in TaskCounter.allCases {
-            add(counter.rawValue, "counter", counter.help, tasks) {
+            add(counter.rawValue, .counter, counter.help, tasks) {
                 $0.counters[counter]?.total ?? 0
             }
         }
         for counter in [TaskCounter.polled, .written, .read, .sent] {
             let name = counter.rawValue.replacing("_total", with: "_rate")
-            add(name, "gauge", "\(counter.help.dropLast()), per second.", tasks) {
+            add(name, .gauge, "\(counter.help.dropLast()), per second.", tasks) {
                 $0.counters[counter]?.recent.rate(now: now) ?? 0
             }
         }
         for (word, counter) in [("success", TaskCounter.commits), ("failure", .commitFailures)] {
             let name = "connector_task_metrics_offset_commit_\(word)_percentage"
-            add(name, "gauge", "The \(word) ratio of recent offset commits, from 0 to 1.", tasks) {
+            add(name, .gauge, "The \(word) ratio of recent offset commits, from 0 to 1.", tasks) {
                 task in
                 func recent(_ counter: TaskCounter) -> Double {
                     task.counters[counter]?.recent.summary(now: now)?.sum ?? 0
@@ -141,22 +148,22 @@ extension MetricsPage {
     fileprivate mutating func addStatistics(_ tasks: Tasks, now: Instant) {
         for statistic in TaskStatistic.allCases {
             let (prefix, suffix) = statistic.name
-            add(prefix + "avg" + suffix, "gauge", "The recent average \(statistic.subject).", tasks)
+            add(prefix + "avg" + suffix, .gauge, "The recent average \(statistic.subject).", tasks)
             {
                 $0.statistics[statistic]?.summary(now: now)?.mean
             }
-            add(prefix + "max" + suffix, "gauge", "The recent maximum \(statistic.subject).", tasks)
+            add(prefix + "max" + suffix, .gauge, "The recent maximum \(statistic.subject).", tasks)
             {
                 $0.statistics[statistic]?.summary(now: now)?.maximum
             }
         }
         for gauge in TaskGauge.allCases {
-            add(gauge.rawValue, "gauge", gauge.help, tasks) { $0.gauges[gauge] }
+            add(gauge.rawValue, .gauge, gauge.help, tasks) { $0.gauges[gauge] }
         }
         for (word, state) in [("running", ConnectorOrTaskStatus.State.running), ("pause", .paused)]
         {
             let help = "The fraction of the time that the task was \(state.rawValue.lowercased())."
-            add("connector_task_metrics_\(word)_ratio", "gauge", help, tasks) {
+            add("connector_task_metrics_\(word)_ratio", .gauge, help, tasks) {
                 $0.ratio(of: state, now: now)
             }
         }
@@ -164,7 +171,7 @@ extension MetricsPage {
 
     /// Adds a metric with one sample for each task that has a value.
     private mutating func add<Sample: Numeric>(
-        _ name: String, _ type: String, _ help: String, _ tasks: Tasks,
+        _ name: String, _ type: MetricType, _ help: String, _ tasks: Tasks,
         value: (WorkerMetrics.TaskMetrics) -> Sample?
     ) {
         begin(name, type, help)

@@ -24,11 +24,11 @@ extension RESTAPI {
             pairs = try sinkOffsets(services).sorted { $0.key < $1.key }.map {
                 partition, committed in
                 (
-                    JSONValue([
+                    JSONValue(fields: [
                         "kafka_topic": .string(partition.topic.text),
                         "kafka_partition": .integer(partition.partition),
                     ]),
-                    JSONValue(["kafka_offset": .integer(committed.offset.rawValue)])
+                    JSONValue(fields: ["kafka_offset": .integer(committed.offset.rawValue)])
                 )
             }
         } else {
@@ -38,9 +38,11 @@ extension RESTAPI {
             pairs.sort { $0.partition.text() < $1.partition.text() }
         }
         return .json(
-            JSONValue([
+            JSONValue(fields: [
                 "offsets": .array(
-                    pairs.map { JSONValue(["partition": $0.partition, "offset": $0.offset]) })
+                    pairs.map {
+                        JSONValue(fields: ["partition": $0.partition, "offset": $0.offset])
+                    })
             ]))
     }
 
@@ -63,12 +65,13 @@ extension RESTAPI {
             ? "The offsets for this connector have been \(verb) successfully"
             : "The Connect framework-managed offsets for this connector have been \(verb) successfully. "
                 + "Offsets that the connector keeps in an external system are unchanged."
-        return .json(JSONValue(["message": .string(message)]))
+        return .json(JSONValue(fields: ["message": .string(message)]))
     }
 
     private func services(for connector: ClusterConfigState.Connector) throws -> PluginServices {
         let setup = try worker.setUp(connector.settings)
-        return PluginServices(Job(setup.name), setup, worker: worker, interruption: makeTimeoutInterruption())
+        return PluginServices(
+            Job(setup.name), setup, worker: worker, interruption: makeTimeoutInterruption())
     }
 
     /// Returns a stopped connector after its tasks have made their final commits, which would otherwise overwrite the

@@ -10,7 +10,7 @@ extension RESTAPI {
         let names = current.config.connectors.keys.sorted()
         guard !expansions.isEmpty else { return .json(.array(names.map(JSONValue.string))) }
         let members = try names.map { name in
-            let value = JSONValue([
+            let value = JSONValue(fields: [
                 "status": expansions.contains("status") ? try status(name, in: current) : nil,
                 "info": expansions.contains("info") ? try info(name, in: current) : nil,
             ])
@@ -21,7 +21,7 @@ extension RESTAPI {
 
     func info(_ name: String, in current: HerderSnapshot) throws -> JSONValue {
         let connector = try current.config.existing(name)
-        return JSONValue([
+        return JSONValue(fields: [
             "name": .string(name), "config": JSONValue(settings: connector.settings),
             "tasks": .array(connector.tasks.indices.map { Self.taskID(name, $0) }),
             "type": .string(type(of: connector)),
@@ -39,7 +39,7 @@ extension RESTAPI {
                 of: $0, in: current, isRestarting: restarting.contains($0),
                 metrics: metrics[$0])
         }
-        return JSONValue([
+        return JSONValue(fields: [
             "name": .string(name), "connector": states[0],
             "tasks": .array(Array(states.dropFirst())),
             "type": .string(type(of: connector)),
@@ -48,7 +48,7 @@ extension RESTAPI {
 
     func listTasks(_ call: Call) throws -> HTTPResponse {
         let tasks = try connector(call.name).tasks.enumerated().map {
-            JSONValue(["id": Self.taskID(call.name, $0), "config": JSONValue(settings: $1)])
+            JSONValue(fields: ["id": Self.taskID(call.name, $0), "config": JSONValue(settings: $1)])
         }
         return .json(.array(tasks))
     }
@@ -75,7 +75,7 @@ extension RESTAPI {
     func listTopics(_ call: Call) throws -> HTTPResponse {
         try requireTopicTracking()
         let topics = try snapshot().statuses.topics[call.name] ?? []
-        let value = JSONValue(["topics": .array(topics.sorted().map(JSONValue.string))])
+        let value = JSONValue(fields: ["topics": .array(topics.sorted().map(JSONValue.string))])
         return .json(.object([JSONValue.Member(name: call.name, value: value)]))
     }
 
@@ -95,7 +95,7 @@ extension RESTAPI {
     }
 
     private static func taskID(_ name: String, _ number: Int) -> JSONValue {
-        JSONValue(["connector": .string(name), "task": .integer(number)])
+        JSONValue(fields: ["connector": .string(name), "task": .integer(number)])
     }
 
     func type(of connector: ClusterConfigState.Connector) -> String {
@@ -115,7 +115,7 @@ extension RESTAPI {
             (current.assignedJobs.contains(job) ? metrics?.activity : status?.activity)
             ?? TaskActivity()
         if status?.state != .running { activity.retryCause = nil }
-        let standard = JSONValue([
+        let standard = JSONValue(fields: [
             "id": job.task.map { .integer($0) },
             "state": .string((isRestarting ? .restarting : status?.state ?? .unassigned).rawValue),
             "worker_id": .string(status?.workerID ?? ""), "version": .nullable(status?.version),

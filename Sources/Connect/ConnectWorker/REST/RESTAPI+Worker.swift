@@ -14,7 +14,7 @@ extension RESTAPI {
 
     func serverInfo() -> HTTPResponse {
         .json(
-            JSONValue([
+            JSONValue(fields: [
                 "version": .string(version), "commit": .string("martlet"),
                 "kafka_cluster_id": .nullable(kafkaClusterID.withLock { $0 }),
             ]))
@@ -42,7 +42,8 @@ extension RESTAPI {
                 (200, "healthy", "The worker has started and is ready to handle requests.")
             }
         return .json(
-            JSONValue(["status": .string(word), "message": .string(message)]), status: status)
+            JSONValue(fields: ["status": .string(word), "message": .string(message)]),
+            status: status)
     }
 
     // MARK: Plug-ins
@@ -51,7 +52,7 @@ extension RESTAPI {
         let connectorsOnly = call.flag("connectorsOnly", default: true)
         let plugins = worker.plugins.plugins.filter { !connectorsOnly || $0.connectorType != nil }
             .map {
-                JSONValue([
+                JSONValue(fields: [
                     "class": .string($0.descriptor.className), "type": .string($0.kind.rawValue),
                     "version": .string($0.descriptor.version ?? version),
                 ])
@@ -92,7 +93,8 @@ extension RESTAPI {
     func dryRun(_ call: Call) throws -> HTTPResponse {
         let body = try call.body()
         let run = try TransformDryRun((body["config"] ?? .null).requireSettings(), worker: worker)
-        return .json(JSONValue(["steps": .array(try run.steps(for: body["record"] ?? .null))]))
+        return .json(
+            JSONValue(fields: ["steps": .array(try run.steps(for: body["record"] ?? .null))]))
     }
 
     // MARK: Loggers
@@ -102,7 +104,8 @@ extension RESTAPI {
         return worker.logging.levels.map { name, level in
             let time = changes[name].map { JSONValue.integer($0.rawValue) } ?? .null
             return JSONValue.Member(
-                name: name, value: JSONValue(["level": .string(level.name), "last_modified": time]))
+                name: name,
+                value: JSONValue(fields: ["level": .string(level.name), "last_modified": time]))
         }
     }
 

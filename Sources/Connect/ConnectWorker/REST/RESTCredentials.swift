@@ -1,6 +1,5 @@
 internal import Bytes
 internal import ClientSetup
-internal import Configuration
 internal import ConnectAPI
 internal import ConnectCore
 internal import Cryptography
@@ -19,7 +18,7 @@ struct RESTCredentials: Sendable {
         let own = config[WorkerSetting.credentialsFile]
         guard own != nil || !config[WorkerSetting.extensions].isEmpty else { return nil }
         let path = if let own { own } else { try Self.pathInJAASFile() }
-        do { passwords = .init(try Properties(parsing: LinuxFileSystem().text(of: path))) } catch {
+        do { passwords = try Properties(parsing: LinuxFileSystem().text(of: path)).values } catch {
             throw .failed("read the credentials in \(path)", error)
         }
         // Kafka accepts all requests if the file has no users, which would hide a mistake.

@@ -82,7 +82,7 @@ final class TransformDryRun {
         _ name: String, _ className: String?, _ outcome: String, record: JSONValue = .null,
         error: ConnectError? = nil
     ) -> JSONValue {
-        JSONValue([
+        JSONValue(fields: [
             "name": .string(name), "class": .nullable(className), "outcome": .string(outcome),
             "record": record, "error": .nullable(error?.description.masking(secrets)),
         ])
@@ -155,12 +155,12 @@ final class TransformDryRun {
         }
         let (key, value) = (try envelope(record.key), try envelope(record.value))
         let headers = try record.headers.map { header throws(ConnectError) in
-            JSONValue([
+            JSONValue(fields: [
                 "key": .string(header.key),
                 "value": try envelope(header.value)?["payload"] ?? .null,
             ])
         }
-        return JSONValue([
+        return JSONValue(fields: [
             "topic": .string(record.topic),
             "partition": record.partition.map { .integer($0) } ?? .null,
             "timestamp": record.timestamp.map { .integer($0) } ?? .null, "headers": .array(headers),

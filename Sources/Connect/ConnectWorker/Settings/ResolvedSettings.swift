@@ -1,8 +1,7 @@
 internal import ClientSetup
-internal import Configuration
 internal import ConnectAPI
-package import ConnectCore
-package import TextFormats
+internal import ConnectCore
+internal import TextFormats
 
 /// The settings of a connector or a task, with the variables of config providers replaced (KIP-297).
 struct ResolvedSettings: Sendable {
@@ -33,7 +32,7 @@ struct ResolvedSettings: Sendable {
         func resolve(_ settings: JobSettings) throws(ConnectError) -> JobSettings {
             do {
                 let input = Properties(settings.merging(providers) { $1 })
-                return JobSettings(try ConfigVariableResolver.resolve(input)).filter {
+                return try ConfigVariableResolver.resolve(input).values.filter {
                     settings[$0.key] != nil
                 }
             } catch {
@@ -105,22 +104,4 @@ extension JobSettings {
 
     /// The size in bytes of the settings as JSON.
     var encodedSize: Int { JSONValue(settings: self).text().utf8.count }
-
-    init(_ properties: Properties) {
-        self.init(properties.keys.compactMap { name in properties[name].map { (name, $0) } }) { $1 }
-    }
-
-    /// Returns the settings whose names start with `prefix`, with the prefix removed.
-    package func withPrefix(_ prefix: String) -> JobSettings {
-        JobSettings(
-            compactMap { name, value in name.removing(prefix: prefix).map { (String($0), value) } }
-        ) { $1 }
-    }
-}
-
-extension Properties {
-    package init(_ settings: JobSettings) {
-        self.init()
-        for (name, value) in settings.sorted(by: { $0.key < $1.key }) { self[name] = value }
-    }
 }

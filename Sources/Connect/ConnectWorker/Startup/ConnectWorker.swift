@@ -106,7 +106,7 @@ public enum ConnectWorker {
 
     /// Reads a properties file.
     package static func settings(inFile path: String) throws -> [String: String] {
-        do { return JobSettings(try Properties(parsing: LinuxFileSystem().text(of: path))) } catch {
+        do { return try Properties(parsing: LinuxFileSystem().text(of: path)).values } catch {
             throw ConnectError(.config, "\(path): \(error)")
         }
     }
@@ -126,7 +126,7 @@ public enum ConnectWorker {
             body = JSONValue(settings: try settings(inFile: path))
         }
         if body["config"]?.members == nil {
-            body = JSONValue(["name": body["name"], "config": body])
+            body = JSONValue(fields: ["name": body["name"], "config": body])
         }
         return body
     }

@@ -1,6 +1,5 @@
 internal import ClientRuntime
 internal import ClientSetup
-internal import Configuration
 internal import ConnectAPI
 internal import ConnectCore
 internal import HTTP
@@ -48,10 +47,7 @@ struct WorkerProperties {
         }
         for name in unread
         where !known.contains(name) && !Self.otherPrefixes.contains(where: name.hasPrefix) {
-            let near = known.first { EditDistance.levenshtein.between(name, $0, limit: 2) != nil }
-            warnings.append(
-                "The setting \(name) is unknown and has no effect."
-                    + (near.map { " Did you mean \($0)?" } ?? ""))
+            warnings.append(Setting.unknownNameWarning(name, among: known))
         }
         self.warnings = warnings + Self.deploymentWarnings(config)
         if isDistributed,

@@ -26,7 +26,7 @@ extension Parameters {
         for name in namesRead where !Self.unlogged.contains(name) {
             guard var value = values[name] else { continue }
             // A connector's configuration can contain secrets under any name.
-            if name == "config" { value = (value.members ?? []).map(\.name).json }
+            if name == "config" { value = (value.members ?? []).map(\.name).browserValue }
             fields.append("request.\(name)", value.string ?? Self.abbreviated(value).text())
         }
     }

@@ -64,7 +64,9 @@ extension Call {
         }
         let moves = state.moves.compactMap { move in
             names[move.key.topicID].map {
-                TopicPartition($0, move.key.partition).json.adding(["reason": move.reason.rawValue])
+                TopicPartition($0, move.key.partition).jsonValue.adding([
+                    "reason": move.reason.rawValue
+                ])
             }
         }
         return object([

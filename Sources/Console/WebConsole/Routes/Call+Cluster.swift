@@ -147,7 +147,7 @@ extension Call {
 
     private static func json(of event: TimelineEvent) -> JSONValue {
         let partitions = event.partitions.map { partition, before, after in
-            partition.json.adding([
+            partition.jsonValue.adding([
                 "leader": after.leader, "previousLeader": before.leader, "isr": after.isr,
                 "previousIsr": before.isr,
             ])
@@ -282,7 +282,7 @@ extension Call {
         let lags = await FollowerLag.load(listed, in: topology, using: view.reader)
         return object([
             "replicas": zip(listed, lags).map {
-                $0.partition.json.adding(["broker": $0.broker, "lag": $1])
+                $0.partition.jsonValue.adding(["broker": $0.broker, "lag": $1])
             },
             "total": replicas.count,
         ])

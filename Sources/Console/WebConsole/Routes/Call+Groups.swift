@@ -89,7 +89,7 @@ extension Call {
         let lags = lag.byPartition.merging(shareLags.filter { $0.value >= 0 }) { $1 }
         let total = lags.isEmpty ? nil : lags.values.reduce(Int64(0)) { $0.addingSaturating($1) }
         let offsets = partitions.map { partition in
-            partition.json.adding([
+            partition.jsonValue.adding([
                 "committed": positions[partition], "endOffset": ends[partition],
                 "lag": lags[partition],
                 "lagSeconds": lags[partition] == 0 ? 0 : ages[partition],
@@ -100,7 +100,8 @@ extension Call {
         return object([
             "id": id, "type": type, "state": group.state, "assignor": group.assignor,
             "epoch": group.epoch, "coordinator": group.coordinator, "lag": total,
-            "lagSeconds": total == 0 ? 0 : ages.values.max(), "members": group.members.map(\.json),
+            "lagSeconds": total == 0 ? 0 : ages.values.max(),
+            "members": group.members.map(\.json),
             "offsets": offsets, "history": await lagHistory(of: id),
             "rebalances": rebalances, "streams": group.streams,
         ])

@@ -42,7 +42,7 @@ extension Call {
                 wanted = value < 0 ? base + value : base.addingSaturating(value)
             }
             let offset = min(max(wanted, start), end)
-            return partition.json.adding([
+            return partition.jsonValue.adding([
                 "current": current[partition], "target": offset,
                 "lagBefore": current[partition].map { max(0, end - $0) }, "lagAfter": end - offset,
             ])

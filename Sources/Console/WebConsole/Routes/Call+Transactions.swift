@@ -60,7 +60,7 @@ extension Call {
                 progress = max(
                     0, 1 - Double(lags[move.partition] ?? 0) / Double(max(1, end - start)))
             }
-            return move.partition.json.adding([
+            return move.partition.jsonValue.adding([
                 "replicas": move.replicas, "adding": move.adding, "removing": move.removing,
                 "progress": progress,
             ])

@@ -102,12 +102,12 @@ enum RecordFormat {
                 object(["name": Self.name(of: $0), "value": Self.exported($0.value, nil)])
             }
             let row: [(String, JSONValue)] = [
-                ("partition", found.partition.json),
+                ("partition", found.partition.browserValue),
                 ("offset", .number(JSONNumber(record.offset.rawValue))),
                 ("timestamp", .number(JSONNumber(record.timestamp.rawValue))),
                 ("key", Self.exported(record.key, found.decodedKey)),
                 ("value", Self.exported(record.value, found.decodedValue)),
-                ("headers", headers.json),
+                ("headers", headers.browserValue),
             ]
             text +=
                 self == .csv
@@ -120,7 +120,7 @@ enum RecordFormat {
     private static func exported(_ data: SharedBytes?, _ decoded: DecodedData?) -> JSONValue {
         guard let data else { return .null }
         if let text = decoded?.json { return .string(text) }
-        return data.utf8?.json ?? object(["base64": data.base64])
+        return data.utf8?.browserValue ?? object(["base64": data.base64])
     }
 
     private static func cell(_ value: JSONValue) -> String {

@@ -198,7 +198,7 @@ package final class UniqueIDScenario: @unchecked Sendable {
         else {
             preconditionFailure("the scenario's targets must be valid")
         }
-        instance.handle(request) { then($0.bytes.flatMap(JSONValue.init(utf8:))) }
+        instance.handle(request) { then($0.bytes.flatMap(JSONValue.init(bytes:))) }
     }
 
     private func call(

@@ -41,7 +41,8 @@ public struct ConnectionLimits: Sendable {
     {
         var values: [String: Int] = [:]
         for name in settings.listenerPrefixedNames {
-            guard let (listener, bare) = Settings.splitListenerPrefix(name), bare == setting else {
+            guard let (listener, bare) = SettingTables.splitListenerPrefix(name), bare == setting
+            else {
                 continue
             }
             values[listener.uppercased()] = settings.explicitValue(name).flatMap { Int($0) }

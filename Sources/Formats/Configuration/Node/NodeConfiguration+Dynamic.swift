@@ -53,7 +53,7 @@ extension NodeConfiguration {
     public func hasSameAuthentication(as other: NodeConfiguration) -> Bool {
         func withoutTLS(_ settings: BrokerSettings) -> [String: String] {
             settings.fromFile.filter {
-                Settings.broker(withListenerPrefix: $0.key)?.name.hasPrefix("ssl.") != true
+                SettingTables.broker(withListenerPrefix: $0.key)?.name.hasPrefix("ssl.") != true
             }
         }
         return withoutTLS(settings) == withoutTLS(other.settings)

@@ -85,8 +85,8 @@ extension NodeConfiguration {
 
         mutating func reject(_ name: String, allowed: String) {
             var value = settings.fromFile[name]
-            if case .known(let setting) = Settings.classify(name), setting.isSensitive {
-                value = value.map { _ in "[hidden]" }
+            if case .known(let setting) = SettingTables.classify(name), setting.isSensitive {
+                value = value.map { _ in Password.mask }
             }
             problems.append(ConfigError(name, value: value, allowed: allowed))
         }
@@ -100,7 +100,7 @@ extension NodeConfiguration {
             var values: [String: String] = [:]
             for name in properties.keys {
                 guard let text = properties[name] else { continue }
-                switch Settings.classify(name) {
+                switch SettingTables.classify(name) {
                 case .known(let setting):
                     do throws(ConfigError) {
                         values[name] = try setting.check(text)

@@ -114,7 +114,7 @@ extension NodeConfiguration.NodeConfigurationParser {
             guard !wasRejected(name) else { return nil }
             problems.append(
                 ConfigError(
-                    name, value: "[hidden]",
+                    name, value: Password.mask,
                     allowed: "org.apache.kafka.common.security.….LoginModule required "
                         + "name=\"value\" …; but \(error)"))
             return nil

@@ -34,3 +34,11 @@ extension NodeConfiguration {
         return settings.explicitValue(key) == nil && settings.text("ssl.client.auth") != "none"
     }
 }
+
+extension BrokerSettings {
+    /// Returns a setting's value for a listener, preferring the listener-prefixed name from any configuration layer.
+    /// Traps if `name` is not in the settings table.
+    public func text(_ name: String, of listener: String) -> String? {
+        explicitValue("listener.name.\(listener.lowercased()).\(name)") ?? text(name)
+    }
+}

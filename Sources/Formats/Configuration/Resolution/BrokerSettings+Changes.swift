@@ -21,7 +21,8 @@ extension BrokerSettings {
         var changes = Self.threadCounts.map { (name: $0, from: old.text($0), to: text($0)) }
         let base = "num.network.threads"
         for name in Set(listenerPrefixedNames + old.listenerPrefixedNames).sorted() {
-            guard let (listener, bare) = Settings.splitListenerPrefix(name), bare == base else {
+            guard let (listener, bare) = SettingTables.splitListenerPrefix(name), bare == base
+            else {
                 continue
             }
             changes.append((name, old.text(base, of: listener), text(base, of: listener)))
@@ -59,7 +60,7 @@ extension BrokerSettings {
     private var connectionLimitConflicts: [ConfigError] {
         let limits = ["max.connections", "max.connection.creation.rate"]
         let prefixed = listenerPrefixedNames.filter {
-            Settings.broker(withListenerPrefix: $0).map { limits.contains($0.name) } == true
+            SettingTables.broker(withListenerPrefix: $0).map { limits.contains($0.name) } == true
         }
         var found = (limits + prefixed).filter { explicitValue($0) == "0" }.map {
             ConfigError($0, value: "0", allowed: "at least 1")

@@ -40,7 +40,8 @@ extension BrokerSettings {
         of listener: String, by mechanism: SASLMechanism
     ) throws(ConfigError) -> ExternalLogin? {
         try ExternalLogin(mechanism, options: loginOptions(of: listener, by: mechanism) ?? [:]) {
-            Settings.broker($0) == nil ? explicitValue($0) : text($0, of: listener, by: mechanism)
+            SettingTables.broker($0) == nil
+                ? explicitValue($0) : text($0, of: listener, by: mechanism)
         }
     }
 

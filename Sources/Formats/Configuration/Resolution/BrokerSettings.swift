@@ -54,7 +54,7 @@ public struct BrokerSettings: Sendable {
             DynamicConfigs.hasVariable($0.value) && dynamicPerBroker[$0.key] != nil
         }
         let missing = variables.filter { resolved[$0.value] == nil }.map {
-            ConfigError($0.key, value: "[hidden]", allowed: "a variable that can be resolved")
+            ConfigError($0.key, value: Password.mask, allowed: "a variable that can be resolved")
         }
         return problems.map(configs.hidingSubstitutedValue) + missing
     }
@@ -98,7 +98,7 @@ public struct BrokerSettings: Sendable {
 
     /// Returns the effective value with its source and synonyms, or nil if `name` is not a known setting.
     public func resolve(_ name: String) -> ResolvedSetting? {
-        guard let row = Settings.broker(withListenerPrefix: name) else { return nil }
+        guard let row = SettingTables.broker(withListenerPrefix: name) else { return nil }
         let setting = row.name == name ? row : row.renamed(name)
         let synonyms = configSources(of: setting)
         return ResolvedSetting(
@@ -110,8 +110,8 @@ public struct BrokerSettings: Sendable {
     /// The sorted names of the configured listener-specific settings, such as `listener.name.outside.ssl.client.auth`.
     public var listenerPrefixedNames: [String] {
         Set([dynamicPerBroker, dynamicDefault, fromFile].joined().map(\.key)).filter { name in
-            guard Settings.splitListenerPrefix(name) != nil else { return false }
-            return Settings.broker(withListenerPrefix: name) != nil
+            guard SettingTables.splitListenerPrefix(name) != nil else { return false }
+            return SettingTables.broker(withListenerPrefix: name) != nil
         }.sorted()
     }
 
@@ -123,7 +123,7 @@ public struct BrokerSettings: Sendable {
             let layers: [(SettingSource, String?)] = [
                 (.dynamicBroker, dynamicPerBroker[name]), (.dynamicDefault, dynamicDefault[name]),
                 (.staticBroker, fromFile[name]),
-                (.defaultConfig, Settings.broker(name)?.defaultText),
+                (.defaultConfig, SettingTables.broker(name)?.defaultText),
             ]
             for (source, value) in layers {
                 guard let value else { continue }
@@ -135,12 +135,12 @@ public struct BrokerSettings: Sendable {
 
     /// Returns the effective value, or nil if it is unset. Traps if `name` is not in the settings table.
     public func text(_ name: String) -> String? {
-        guard let setting = Settings.broker(name) else {
+        guard let setting = SettingTables.broker(name) else {
             preconditionFailure("\(name) is not in the settings table")
         }
         if let value = explicitValue(setting.name) ?? setting.defaultText { return value }
         for name in setting.synonyms {
-            if let value = explicitValue(name) ?? Settings.broker(name)?.defaultText {
+            if let value = explicitValue(name) ?? SettingTables.broker(name)?.defaultText {
                 return Self.converted(
                     .init(name: name, value: value, source: .defaultConfig), to: setting)
             }

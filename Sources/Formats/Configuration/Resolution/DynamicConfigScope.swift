@@ -30,7 +30,7 @@ public enum DynamicConfigScope: Sendable {
         _ name: String, _ value: String, in scope: DynamicConfigScope,
         eligibleLeaderReplicas: Bool = false, allowsVariables: Bool = false
     ) throws(ConfigError) -> String {
-        guard let setting = Settings.broker(withListenerPrefix: name) else { return value }
+        guard let setting = SettingTables.broker(withListenerPrefix: name) else { return value }
         let prefixedMode: Setting.UpdateMode =
             clusterWideListenerSettings.contains(setting.name) ? .clusterWide : .perBroker
         switch (setting.name == name ? setting.update : prefixedMode, scope) {

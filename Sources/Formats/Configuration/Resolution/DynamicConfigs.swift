@@ -27,7 +27,7 @@ public struct DynamicConfigs: Hashable, Sendable {
 
     /// Whether the setting `name` defines the listeners or their TLS and SASL configuration.
     public static func configuresListeners(_ name: String) -> Bool {
-        guard let setting = Settings.broker(withListenerPrefix: name) else { return false }
+        guard let setting = SettingTables.broker(withListenerPrefix: name) else { return false }
         guard setting.name == name else { return setting.update != .clusterWide }
         return ["listener", "ssl.", "sasl.", "principal."].contains(where: name.hasPrefix)
     }
@@ -36,9 +36,9 @@ public struct DynamicConfigs: Hashable, Sendable {
     public func hidingSubstitutedValue(in error: ConfigError) -> ConfigError {
         let values = [clusterDefault[error.name], perBroker[error.name]].compactMap { $0 }
         guard error.value != nil, values.contains(where: Self.hasVariable) else { return error }
-        let allowed = Settings.broker(withListenerPrefix: error.name)?.allowed ?? "valid"
+        let allowed = SettingTables.broker(withListenerPrefix: error.name)?.allowed ?? "valid"
         return ConfigError(
-            error.name, value: "[hidden]",
+            error.name, value: Password.mask,
             allowed:
                 "\(allowed), and consistent with the other settings, after its variables are replaced"
         )

@@ -35,7 +35,7 @@ public struct ResolvedSetting: Sendable {
 
     /// Returns the effective settings of a client metrics subscription with `overrides`.
     public static func clientMetrics(_ overrides: [String: String]) -> [ResolvedSetting] {
-        Settings.clientMetrics.map { setting in
+        SettingTables.clientMetrics.map { setting in
             var synonyms: [Synonym] = []
             if let own = overrides[setting.name] {
                 synonyms.append(Synonym(name: setting.name, value: own, source: .clientMetrics))

@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The settings of the balancer, which moves replicas between brokers. The active controller reads them.
     @_optimize(none) static var balancer: [Setting] {
         [

@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The broker settings for the log cleaner.
     @_optimize(none) static var cleaner: [Setting] {
         [

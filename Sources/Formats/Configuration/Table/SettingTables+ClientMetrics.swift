@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The settings of a client metrics subscription (KIP-714).
     @_optimize(none) static var clientMetricsTable: [Setting] {
         [

@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The settings of the web console, which a node serves on `http.listener`.
     @_optimize(none) static var console: [Setting] {
         [

@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The per-group settings.
     @_optimize(none) static var groupTable: [Setting] {
         [

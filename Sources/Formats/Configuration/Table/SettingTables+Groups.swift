@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The broker settings for the group coordinator.
     @_optimize(none) static var groupCoordinator: [Setting] {
         [

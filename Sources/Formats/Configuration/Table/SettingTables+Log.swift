@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The log storage settings: the defaults for topic settings, and broker-only settings.
     @_optimize(none) static var log: [Setting] {
         [

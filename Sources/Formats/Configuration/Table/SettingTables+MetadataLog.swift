@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The settings for the metadata log.
     @_optimize(none) static var metadataLog: [Setting] {
         [

@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The broker settings for metrics and client telemetry.
     @_optimize(none) static var metrics: [Setting] {
         [

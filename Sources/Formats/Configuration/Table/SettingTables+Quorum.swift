@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The settings for node roles and the controller quorum.
     @_optimize(none) static var quorum: [Setting] {
         [

@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The settings for the time windows over which quota usage is measured.
     @_optimize(none) static var quotaWindows: [Setting] {
         [

@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The broker settings for replication and partition leadership.
     @_optimize(none) static var replication: [Setting] {
         [

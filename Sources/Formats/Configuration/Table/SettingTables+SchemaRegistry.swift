@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The prefix under which `server.properties` holds the settings of the broker's schema registry.
     public static let schemaRegistryPrefix = "schema.registry."
 

@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The settings for TLS, SASL and delegation tokens.
     @_optimize(none) static var security: [Setting] {
         [

@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// General server settings.
     @_optimize(none) static var server: [Setting] {
         [

@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The broker settings for share groups.
     @_optimize(none) static var share: [Setting] {
         [

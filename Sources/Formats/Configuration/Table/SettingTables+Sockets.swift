@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The settings for listeners, sockets and threads.
     @_optimize(none) static var sockets: [Setting] {
         [

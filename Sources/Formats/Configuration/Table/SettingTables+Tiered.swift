@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The broker settings for tiered storage.
     @_optimize(none) static var tiered: [Setting] {
         [

@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The per-topic settings.
     @_optimize(none) static var topicTable: [Setting] {
         [

@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// The broker settings for transactions.
     @_optimize(none) static var transactions: [Setting] {
         [

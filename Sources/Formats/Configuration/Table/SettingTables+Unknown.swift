@@ -1,6 +1,4 @@
-internal import TextFormats
-
-extension Settings {
+extension SettingTables {
     /// The settings that no longer exist in Kafka 4, each with a hint about its replacement.
     private static let removedSettings: [String: String] = [
         "advertised.host.name": "use advertised.listeners",
@@ -40,7 +38,7 @@ extension Settings {
         if let advice = removedSettings[name] {
             return .unknown(hint: "removed in Kafka 4, \(advice)")
         }
-        return .unknown(hint: closestName(to: name, in: broker).map { "did you mean \($0)?" })
+        return .unknown(hint: broker.nearestName(to: name).map { "did you mean \($0)?" })
     }
 
     /// The broker setting that `name` refers to, with or without a listener prefix; nil if there is none.
@@ -62,16 +60,4 @@ extension Settings {
         return (String(rest[..<dot]), String(rest[rest.index(after: dot)...]))
     }
 
-    /// Returns the known name closest to a misspelled one, if the edit distance is at most a third of its length.
-    public static func closestName(to name: String, in rows: [Setting]) -> String? {
-        var best: (distance: Int, name: String)?
-        for row in rows where !row.isInternal {
-            let limit = (best?.distance ?? (name.utf8.count / 3 + 1)) - 1
-            guard limit >= 0 else { break }
-            if let distance = EditDistance.levenshtein.between(name, row.name, limit: limit) {
-                best = (distance, row.name)
-            }
-        }
-        return best?.name
-    }
 }

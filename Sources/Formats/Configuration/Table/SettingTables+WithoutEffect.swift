@@ -1,4 +1,4 @@
-extension Settings {
+extension SettingTables {
     /// Returns why Martlet accepts a broker setting and ignores it, or nil if the setting has an effect.
     ///
     /// - Parameter name: the name of the setting without a listener prefix.

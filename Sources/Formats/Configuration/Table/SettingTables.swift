@@ -1,6 +1,6 @@
 /// The definitions of all settings. Parsing, validation, DescribeConfigs, dynamic updates and `docs/configuration.md`
 /// derive from them. The definitions are in `Table/`, one file per subject.
-public enum Settings {
+public enum SettingTables {
     /// The static and dynamic broker settings, sorted by name.
     public static let broker: [Setting] = sorted([
         quorum, metadataLog, sockets, server, log, cleaner, replication, groupCoordinator, share,

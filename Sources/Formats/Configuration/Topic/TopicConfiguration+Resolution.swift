@@ -4,9 +4,8 @@ extension TopicConfiguration {
     /// Validates one topic setting and returns its canonical value. Throws if the name is unknown or the value is
     /// invalid.
     public static func check(_ name: String, _ value: String) throws(ConfigError) -> String {
-        guard let setting = Settings.topic(name) else {
-            let hint = Settings.closestName(to: name, in: Settings.topic)
-            throw ConfigError(unknownToTopics: name, nearest: hint)
+        guard let setting = SettingTables.topic(name) else {
+            throw ConfigError(unknown: name, to: "topic", in: SettingTables.topic)
         }
         let canonical = try setting.check(value)
         // Kafka does not start without tiered storage if a topic has this setting, so it would prevent a rollback.
@@ -43,12 +42,12 @@ extension TopicConfiguration {
     public static func resolve(
         _ name: String, overrides: [String: String], broker: BrokerSettings
     ) -> ResolvedSetting? {
-        guard let setting = Settings.topic(name) else { return nil }
+        guard let setting = SettingTables.topic(name) else { return nil }
         var synonyms: [ResolvedSetting.Synonym] = []
         if let own = overrides[name] {
             synonyms.append(.init(name: name, value: own, source: .topic))
         }
-        if let brokerName = setting.brokerName, let fallback = Settings.broker(brokerName) {
+        if let brokerName = setting.brokerName, let fallback = SettingTables.broker(brokerName) {
             synonyms += broker.configSources(of: fallback)
         } else if let standard = setting.defaultText {
             synonyms.append(.init(name: name, value: standard, source: .defaultConfig))

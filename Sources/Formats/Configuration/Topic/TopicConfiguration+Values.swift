@@ -51,22 +51,20 @@ extension TopicConfiguration {
         /// Returns the topic's list of throttled leader or follower replicas. Neither setting has a broker-level
         /// default.
         func throttled(_ name: String) -> ThrottledReplicas {
-            guard let setting = Settings.topic(name) else {
+            guard let setting = SettingTables.topic(name) else {
                 preconditionFailure("\(name) must be a topic setting")
             }
-            guard let own = overrides[name].flatMap(setting.kind.canonical),
-                setting.rule.isSatisfied(by: own)
+            guard let own = overrides[name].flatMap(setting.canonical)
             else { return .none }
             return ThrottledReplicas(own)
         }
 
         func text(_ name: String) -> String {
-            guard let setting = Settings.topic(name), let brokerName = setting.brokerName else {
+            guard let setting = SettingTables.topic(name), let brokerName = setting.brokerName
+            else {
                 preconditionFailure("\(name) must be a topic setting with a broker default")
             }
-            if let own = overrides[name].flatMap(setting.kind.canonical),
-                setting.rule.isSatisfied(by: own)
-            {
+            if let own = overrides[name].flatMap(setting.canonical) {
                 return own
             }
             guard let value = broker.text(brokerName) else {

@@ -65,12 +65,19 @@ public enum SettingKind: Int8, Sendable, CaseIterable {
     }
 }
 
-extension String {
-    /// The string without leading and trailing whitespace.
-    var trimmed: String {
+extension StringProtocol {
+    /// The text without leading and trailing whitespace.
+    package var trimmed: String {
         guard let first = firstIndex(where: { !$0.isWhitespace }),
             let last = lastIndex(where: { !$0.isWhitespace })
         else { return "" }
         return String(self[first...last])
+    }
+
+    /// The text without leading and trailing spaces and control characters, like Java's `trim`.
+    package var trimmedAsInJava: String {
+        var bytes = Array(utf8.drop { $0 <= 0x20 })
+        while let last = bytes.last, last <= 0x20 { bytes.removeLast() }
+        return String(decoding: bytes, as: UTF8.self)
     }
 }

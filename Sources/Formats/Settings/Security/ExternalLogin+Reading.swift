@@ -49,8 +49,12 @@ extension TLSSettings {
 }
 
 extension String {
-    /// Whether the text starts with `http://` or `https://`, ignoring case.
-    public var isHTTPURL: Bool { ["http://", "https://"].contains(where: lowercased().hasPrefix) }
+    /// Whether the text starts with `http://` or `https://`, ignoring case, and has a host.
+    package var isHTTPURL: Bool {
+        ["http://", "https://"].contains {
+            lowercased().hasPrefix($0) && (dropFirst($0.count).first ?? "/") != "/"
+        }
+    }
 }
 
 private struct LoginSettingsReader {
@@ -83,7 +87,7 @@ private struct LoginSettingsReader {
         var login = KerberosLogin(options: options)
         guard login.usesTicketCache || login.usesKeytab && login.principal != nil else {
             throw ConfigError(
-                "sasl.jaas.config", value: options.isEmpty ? nil : "[hidden]",
+                "sasl.jaas.config", value: options.isEmpty ? nil : Password.mask,
                 allowed: "com.sun.security.auth.module.Krb5LoginModule required with "
                     + "useKeyTab=true keyTab=\"…\" principal=\"…\", or with useTicketCache=true")
         }

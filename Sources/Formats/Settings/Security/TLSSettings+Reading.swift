@@ -59,7 +59,7 @@ private struct TLSSettingsReader {
 
     private func reject(_ name: String, _ allowed: String) -> ConfigError {
         // Many of these settings are secrets, so the error never includes the value.
-        ConfigError(name, value: value(name).map { _ in "[hidden]" }, allowed: allowed)
+        ConfigError(name, value: value(name).map { _ in Password.mask }, allowed: allowed)
     }
 
     func readKeyStore() throws(ConfigError) -> TLSSettings.Store? {
@@ -174,13 +174,5 @@ private struct TLSSettingsReader {
                     name, value: found, allowed: "unset, because Martlet uses OpenSSL")
             }
         }
-    }
-}
-
-extension BrokerSettings {
-    /// Returns a setting's value for a listener, preferring the listener-prefixed name from any configuration layer.
-    /// Traps if `name` is not in the settings table.
-    public func text(_ name: String, of listener: String) -> String? {
-        explicitValue("listener.name.\(listener.lowercased()).\(name)") ?? text(name)
     }
 }

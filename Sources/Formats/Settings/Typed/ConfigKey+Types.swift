@@ -1,5 +1,9 @@
+package import Model
+
 extension ConfigKey<String> {
-    public static func string(_ name: String, default value: String? = nil, _ documentation: String)
+    public static func string(
+        _ name: String, default value: String? = nil, _ documentation: String = ""
+    )
         -> Self
     {
         Self(name, kind: .string, defaultText: value, documentation) { $0 }
@@ -7,7 +11,7 @@ extension ConfigKey<String> {
 
     /// Returns a setting that holds a Java class name.
     public static func className(
-        _ name: String, default value: String? = nil, _ documentation: String
+        _ name: String, default value: String? = nil, _ documentation: String = ""
     ) -> Self {
         Self(name, kind: .className, defaultText: value, documentation) { $0 }
     }
@@ -18,23 +22,22 @@ extension ConfigKey<String> {
 
 extension ConfigKey<Password> {
     public static func password(
-        _ name: String, default value: String? = nil, _ documentation: String
+        _ name: String, default value: String? = nil, _ documentation: String = ""
     ) -> Self {
         Self(name, kind: .password, defaultText: value, documentation) { Password($0) }
     }
 }
 
 extension ConfigKey<Bool> {
-    public static func boolean(_ name: String, default value: Bool? = nil, _ documentation: String)
+    public static func boolean(
+        _ name: String, default value: Bool? = nil, _ documentation: String = ""
+    )
         -> Self
     {
-        Self(name, kind: .boolean, defaultText: value?.description, documentation) {
-            text throws(InvalidValue) in
-            guard let flag = Bool(text.lowercased()) else {
-                throw InvalidValue("The value must be true or false.")
-            }
-            return flag
-        }
+        Self(
+            name, kind: .boolean, defaultText: value?.description, documentation,
+            allowed: "true or false"
+        ) { Bool($0) }
     }
 }
 
@@ -43,55 +46,72 @@ extension ConfigKey<Int> {
     public static func int(
         _ name: String, default value: Int? = nil,
         in range: ClosedRange<Int> = Int(Int32.min)...Int(Int32.max),
-        _ documentation: String
+        _ documentation: String = ""
     ) -> Self {
         long(name, default: value, in: range, documentation).with { $0.kind = .int }
+    }
+
+    /// Returns a setting of Kafka's type INT that has a lower bound.
+    package static func int(_ name: String, minimum: Int) -> Self {
+        int(name, in: minimum...Int(Int32.max))
     }
 
     /// Returns a setting of Kafka's type LONG.
     public static func long(
         _ name: String, default value: Int? = nil, in range: ClosedRange<Int> = Int.min...Int.max,
-        _ documentation: String
+        _ documentation: String = ""
     ) -> Self {
-        Self(name, kind: .long, defaultText: value?.description, documentation) {
-            text throws(InvalidValue) in
-            guard let number = Int(text), range.contains(number) else {
-                throw InvalidValue(
-                    "The value must be an integer from \(range.lowerBound) to \(range.upperBound).")
-            }
-            return number
-        }
+        Self(
+            name, kind: .long, valid: .within(Int64(range.lowerBound)...Int64(range.upperBound)),
+            defaultText: value?.description, documentation,
+            allowed: "an integer from \(range.lowerBound) to \(range.upperBound)"
+        ) { Int($0) }
     }
 }
 
 extension ConfigKey<Double> {
-    public static func double(_ name: String, default value: Double? = nil, _ documentation: String)
+    public static func double(
+        _ name: String, default value: Double? = nil, _ documentation: String = ""
+    )
         -> Self
     {
-        Self(name, kind: .double, defaultText: value?.description, documentation) {
-            text throws(InvalidValue) in
-            guard let number = Double(text), number.isFinite else {
-                throw InvalidValue("The value must be a number.")
-            }
-            return number
+        Self(
+            name, kind: .double, defaultText: value?.description, documentation, allowed: "a number"
+        ) {
+            Double($0).flatMap { $0.isFinite ? $0 : nil }
         }
     }
 }
 
 extension ConfigKey<Duration> {
-    /// Returns a setting that holds a number of milliseconds, which must be at least `minimum`.
+    /// Returns a setting that holds a number of milliseconds, from `minimum` to `maximum`.
     public static func milliseconds(
-        _ name: String, default value: Int? = nil, minimum: Int = 0, _ documentation: String
+        _ name: String, default value: Int? = nil, minimum: Int = 0, maximum: Int = .max,
+        _ documentation: String = ""
     ) -> Self {
-        ConfigKey<Int>.long(name, default: value, in: minimum...Int.max, documentation).map {
+        ConfigKey<Int>.long(name, default: value, in: minimum...maximum, documentation).map {
             .milliseconds($0)
         }
     }
 }
 
+extension ConfigKey<Duration> {
+    /// Returns a setting for a timeout of any length. It is limited to 35 years, so that arithmetic cannot overflow.
+    package static func timeout(_ name: String) -> Self {
+        milliseconds(name).map { min($0, .milliseconds(1 << 40)) }
+    }
+
+    /// Returns a setting for a number of milliseconds that fits the protocol's 32-bit fields.
+    package static func protocolTimeout(_ name: String, minimum: Int = 0) -> Self {
+        milliseconds(name, minimum: minimum, maximum: Int(Int32.max))
+    }
+}
+
 extension ConfigKey<[String]> {
     /// Returns a setting that holds a comma-separated list.
-    public static func list(_ name: String, default value: [String]? = nil, _ documentation: String)
+    public static func list(
+        _ name: String, default value: [String]? = nil, _ documentation: String = ""
+    )
         -> Self
     {
         Self(name, kind: .list, defaultText: value?.joined(separator: ","), documentation) { text in
@@ -106,20 +126,38 @@ extension ConfigKey<[String]> {
     public func nonEmpty() -> Self { require("The list must not be empty.") { !$0.isEmpty } }
 }
 
-extension ConfigKey where Parsed: RawRepresentable<String> & CaseIterable & Sendable {
-    /// Returns a setting that holds the raw value of one of an enum's cases, in upper or lower case.
-    public static func choice(_ name: String, default value: Parsed? = nil, _ documentation: String)
-        -> Self
-    {
-        let cases = Array(Parsed.allCases)
-        let names = cases.map(\.rawValue)
-        return Self(name, kind: .string, defaultText: value?.rawValue, documentation) {
-            text throws(InvalidValue) in
-            guard let index = names.firstIndex(where: { $0.lowercased() == text.lowercased() })
-            else {
-                throw InvalidValue("The value must be one of: \(names.joined(separator: ", ")).")
-            }
-            return cases[index]
+extension ConfigKey where Parsed: Sendable {
+    /// Returns a setting that holds the name of one of `choices`, in upper or lower case.
+    public static func choice(
+        _ name: String, of choices: [(name: String, value: Parsed)],
+        default defaultName: String? = nil,
+        _ documentation: String = ""
+    ) -> Self {
+        let names = choices.map(\.name)
+        let allowed = "one of: \(names.joined(separator: ", "))"
+        return Self(name, defaultText: defaultName, documentation, allowed: allowed) { text in
+            choices.first { $0.name.lowercased() == text.lowercased() }?.value
         }.with { $0.recommendedValues = names }
+    }
+
+    /// Returns a setting that holds the raw value of one of an enum's cases, in upper or lower case.
+    public static func choice(
+        _ name: String, default value: Parsed? = nil, _ documentation: String = ""
+    ) -> Self
+    where Parsed: RawRepresentable<String> & CaseIterable {
+        choice(
+            name, of: Parsed.allCases.map { ($0.rawValue, $0) }, default: value?.rawValue,
+            documentation)
+    }
+}
+
+extension ConfigKey<Identifier> {
+    /// Returns a setting whose value is sent in requests, where a string without a flexible version has a 16-bit length.
+    package static func identifier(_ name: String, mayBeEmpty: Bool = true) -> ConfigKey<Identifier>
+    {
+        let lengths = (mayBeEmpty ? 0 : 1)...Int(Int16.max)
+        return Self(name, allowed: "\(lengths.lowerBound) to \(lengths.upperBound) bytes long") {
+            lengths.contains($0.utf8.count) ? Identifier($0) : nil
+        }
     }
 }

@@ -1,39 +1,3 @@
-/// The documentation of one setting, as the REST API reports it. It corresponds to Kafka's `ConfigDef.ConfigKey`.
-public struct ConfigEntry: Sendable {
-    /// The type of a setting. The raw value is Kafka's name.
-    public enum Kind: String, Sendable {
-        case boolean = "BOOLEAN"
-        case string = "STRING"
-        case short = "SHORT"
-        case int = "INT"
-        case long = "LONG"
-        case double = "DOUBLE"
-        case list = "LIST"
-        case className = "CLASS"
-        case password = "PASSWORD"
-    }
-
-    public enum Importance: String, Sendable {
-        case high = "HIGH"
-        case medium = "MEDIUM"
-        case low = "LOW"
-    }
-
-    public var name: String
-    public var kind: Kind
-    /// The text of the default value, or nil if there is none.
-    public var defaultText: String?
-    public var isRequired: Bool
-    public var documentation: String
-    public var importance = Importance.medium
-    /// The heading under which user interfaces show the setting.
-    public var group: String?
-    /// The valid values of a setting with a fixed set of choices.
-    public var recommendedValues: [String] = []
-    /// Whether messages and logs must hide the value. This is true for passwords and for URLs that may contain one.
-    public var isSecret: Bool
-}
-
 /// The reason why a setting's value is invalid, as a sentence such as "The value must be positive."
 public struct InvalidValue: Error, Hashable, Sendable {
     public var reason: String
@@ -41,9 +5,22 @@ public struct InvalidValue: Error, Hashable, Sendable {
     public init(_ reason: String) { self.reason = reason }
 }
 
+extension Setting {
+    /// Returns the error for the configured `text` of this setting, which is nil if the setting is absent.
+    func error(_ text: String?, _ invalid: InvalidValue) -> ConfigError {
+        guard let text else {
+            return ConfigError(
+                name, "Missing required configuration \"\(name)\" which has no default value.")
+        }
+        let shown = isSensitive ? Password.mask : text
+        return ConfigError(
+            name, "Invalid value \(shown) for configuration \(name): \(invalid.reason)")
+    }
+}
+
 /// A setting of any value type, as an element of a `ConfigDefinition`.
 public protocol AnyConfigKey: Sendable {
-    var entry: ConfigEntry { get }
+    var entry: Setting { get }
     /// Returns the reason why `text` is invalid, or nil if it is valid. A nil `text` means that the setting is absent.
     func check(_ text: String?) -> InvalidValue?
 }
@@ -57,7 +34,7 @@ public protocol AnyConfigKey: Sendable {
 ///
 /// A setting without a default is required, unless it is made `optional()`.
 public struct ConfigKey<Parsed>: AnyConfigKey {
-    public private(set) var entry: ConfigEntry
+    public private(set) var entry: Setting
     /// Parses the configured text, which is nil if the setting is absent.
     let read: @Sendable (String?) throws(InvalidValue) -> Parsed
 
@@ -65,12 +42,12 @@ public struct ConfigKey<Parsed>: AnyConfigKey {
 
     /// Creates a setting of any type. `parse` receives the text or the default, without surrounding white space.
     public init(
-        _ name: String, kind: ConfigEntry.Kind, defaultText: String?, _ documentation: String,
+        _ name: String, kind: SettingKind, defaultText: String?, _ documentation: String,
         parse: @escaping @Sendable (String) throws(InvalidValue) -> Parsed
     ) {
-        entry = ConfigEntry(
-            name: name, kind: kind, defaultText: defaultText, isRequired: defaultText == nil,
-            documentation: documentation, isSecret: kind == .password)
+        entry = Setting(
+            name: name, kind: kind, defaultText: defaultText, documentation: documentation,
+            isRequired: defaultText == nil, isSensitive: kind == .password)
         read = { text throws(InvalidValue) in
             guard let text = text ?? defaultText else {
                 throw InvalidValue("The setting has no default value.")
@@ -79,8 +56,25 @@ public struct ConfigKey<Parsed>: AnyConfigKey {
         }
     }
 
+    /// Creates a setting whose text must be valid for `kind` and `rule`. `convert` receives the canonical text, and
+    /// returns nil if it is invalid. `allowed` is a phrase that follows "The value must be".
+    package init(
+        _ name: String, kind: SettingKind = .string, valid rule: SettingValidator = .any,
+        defaultText: String? = nil, _ documentation: String = "", allowed: String,
+        convert: @escaping @Sendable (String) -> Parsed?
+    ) {
+        self.init(name, kind: kind, defaultText: defaultText, documentation) {
+            text throws(InvalidValue) in
+            guard let canonical = kind.canonical(text), rule.isSatisfied(by: canonical),
+                let value = convert(canonical)
+            else { throw InvalidValue("The value must be \(allowed).") }
+            return value
+        }
+        entry.rule = rule
+    }
+
     private init(
-        entry: ConfigEntry, read: @escaping @Sendable (String?) throws(InvalidValue) -> Parsed
+        entry: Setting, read: @escaping @Sendable (String?) throws(InvalidValue) -> Parsed
     ) {
         self.entry = entry
         self.read = read
@@ -89,6 +83,11 @@ public struct ConfigKey<Parsed>: AnyConfigKey {
     public func check(_ text: String?) -> InvalidValue? {
         do { _ = try read(text) } catch { return error }
         return nil
+    }
+
+    /// Returns the value that `text` represents.
+    package func parse(_ text: String) throws(ConfigError) -> Parsed {
+        do { return try read(text) } catch { throw entry.error(text, error) }
     }
 
     /// Returns a setting whose value is nil if it is absent and has no default.
@@ -118,40 +117,18 @@ public struct ConfigKey<Parsed>: AnyConfigKey {
         }
     }
 
-    public func importance(_ importance: ConfigEntry.Importance) -> Self {
+    public func importance(_ importance: Setting.Importance) -> Self {
         with { $0.importance = importance }
     }
 
     public func group(_ group: String) -> Self { with { $0.group = group } }
 
     /// Returns a setting whose value messages and logs hide.
-    public func secret() -> Self { with { $0.isSecret = true } }
+    public func secret() -> Self { with { $0.isSensitive = true } }
 
-    func with(_ change: (inout ConfigEntry) -> Void) -> Self {
+    func with(_ change: (inout Setting) -> Void) -> Self {
         var copy = self
         change(&copy.entry)
         return copy
-    }
-}
-
-/// A secret that string interpolation and reflection do not reveal.
-public struct Password: Hashable, Sendable, CustomStringConvertible, CustomReflectable {
-    /// The text that replaces a secret.
-    public static let mask = "[hidden]"
-
-    public let value: String
-
-    public init(_ value: String) { self.value = value }
-
-    public var description: String { Self.mask }
-    public var customMirror: Mirror { Mirror(self, children: []) }
-}
-
-extension StringProtocol {
-    /// The text without leading and trailing spaces and control characters, like Java's `trim`.
-    package var trimmedAsInJava: String {
-        var bytes = Array(utf8.drop { $0 <= 0x20 })
-        while let last = bytes.last, last <= 0x20 { bytes.removeLast() }
-        return String(decoding: bytes, as: UTF8.self)
     }
 }

@@ -1,71 +1,72 @@
-internal import ClientRuntime
-package import Model
+public import Model
 
-/// A value that has a representation in `--json` output. `docs/json-output.md` describes the documents.
-package protocol JSONConvertible {
-    var jsonValue: JSONOutputValue { get }
+/// A value that can be a member of a JSON document, as in `let json: JSONValue = ["topic": name, "offset": offset]`.
+public protocol JSONConvertible {
+    /// The exact value. Kafka's placeholders for an unknown ID or offset become null.
+    var jsonValue: JSONValue { get }
+    /// The value for a script in a browser, where every number is a `Double`. An integer that a `Double` cannot
+    /// represent becomes a string, a fraction has three decimal places, and placeholders remain numbers.
+    var browserValue: JSONValue { get }
 }
 
-extension JSONOutputValue: JSONConvertible, ExpressibleByDictionaryLiteral {
-    static let null = JSONOutputValue.text(nil)
+extension JSONConvertible {
+    public var browserValue: JSONValue { jsonValue }
+}
 
-    package var jsonValue: JSONOutputValue { self }
+extension JSONValue: JSONConvertible, ExpressibleByDictionaryLiteral {
+    public var jsonValue: JSONValue { self }
 
-    /// Creates a JSON object from a dictionary literal, preserving the order of its members.
-    package init(dictionaryLiteral members: (String, any JSONConvertible)...) {
-        self = .object(members.map { (name: $0.0, value: $0.1.jsonValue) })
+    /// Creates an object with these members in order. A nil value becomes null.
+    public init(dictionaryLiteral members: (String, any JSONConvertible)...) {
+        self = .object(members.map { Member(name: $0, value: $1.jsonValue) })
     }
 
-    /// Returns an object with the members of this object followed by those of `other`.
-    package func merging(_ other: JSONOutputValue) -> JSONOutputValue {
-        guard case .object(let first) = self, case .object(let second) = other else {
-            preconditionFailure("Only JSON objects can be merged.")
-        }
-        return .object(first + second)
+    /// Creates an object with these members in order. A nil value omits the member.
+    public init(fields: KeyValuePairs<String, JSONValue?>) {
+        self = .object(
+            fields.compactMap { name, value in value.map { Member(name: name, value: $0) } })
     }
 
-    /// Returns a JSON string, or null if `text` is empty. Kafka's protocol uses the empty string for an unknown value.
-    package static func nonEmpty(_ text: String) -> JSONOutputValue {
-        .text(text.isEmpty ? nil : text)
+    /// Creates an object whose member names are data.
+    public init(entries: [(String, some JSONConvertible)]) {
+        self = .object(entries.map { Member(name: $0, value: $1.jsonValue) })
     }
 
-    /// Returns a JSON number, or null if `value` is negative. Kafka's protocol uses -1 for an unknown value.
-    package static func nonNegative(_ value: some SignedInteger) -> JSONOutputValue {
-        value < 0 ? .null : .number(Int64(value))
+    public static func integer(_ value: some BinaryInteger) -> JSONValue {
+        .number(JSONNumber(value))
+    }
+
+    /// Returns a string, or null if `text` is empty. Kafka's protocol uses the empty string for an unknown value.
+    public static func nonEmpty(_ text: String) -> JSONValue {
+        text.isEmpty ? .null : .string(text)
+    }
+
+    /// Returns a number, or null if `value` is negative. Kafka's protocol uses -1 for an unknown value.
+    public static func nonNegative(_ value: some SignedInteger) -> JSONValue {
+        value < 0 ? .null : .integer(value)
+    }
+
+    /// Returns an object with the members of this object followed by the members of `other`.
+    public func merging(_ other: JSONValue) -> JSONValue {
+        .object((members ?? []) + (other.members ?? []))
     }
 }
 
-extension ToolOutput {
-    /// Prints the document of a `--json` command on one line of standard output.
-    package func json(_ document: JSONOutputValue) { line(document.rendered) }
-
-    /// Prints an error message on standard output, as Kafka's equivalent tool does. With `--json`, the message goes to
-    /// standard error instead, so that standard output contains only the JSON document.
-    package func failure(_ message: String, isJSON: Bool) {
-        if isJSON { error(String(message.drop { $0 == "\n" })) } else { line(message) }
-    }
-}
-
-// MARK: - Standard types
-
-extension Identifier: JSONConvertible {
-    package var jsonValue: JSONOutputValue { .text(text) }
-}
-
-extension String: JSONConvertible {
-    package var jsonValue: JSONOutputValue { .text(self) }
-}
-
-extension Bool: JSONConvertible {
-    package var jsonValue: JSONOutputValue { .flag(self) }
-}
+extension String: JSONConvertible { public var jsonValue: JSONValue { .string(self) } }
+extension Identifier: JSONConvertible { public var jsonValue: JSONValue { .string(text) } }
+extension Bool: JSONConvertible { public var jsonValue: JSONValue { .bool(self) } }
 
 extension Double: JSONConvertible {
-    package var jsonValue: JSONOutputValue { .real(self) }
+    /// The number, or null for NaN and infinity, which JSON cannot represent.
+    public var jsonValue: JSONValue { JSONNumber(self).map(JSONValue.number) ?? .null }
+    public var browserValue: JSONValue { ((self * 1000).rounded() / 1000).jsonValue }
 }
 
 extension JSONConvertible where Self: BinaryInteger {
-    package var jsonValue: JSONOutputValue { .number(Int64(self)) }
+    public var jsonValue: JSONValue { .integer(self) }
+    public var browserValue: JSONValue {
+        UInt64(magnitude) < 1 << 53 ? jsonValue : .string(String(self))
+    }
 }
 
 extension Int: JSONConvertible {}
@@ -75,49 +76,40 @@ extension Int64: JSONConvertible {}
 extension UInt16: JSONConvertible {}
 
 extension Optional: JSONConvertible where Wrapped: JSONConvertible {
-    package var jsonValue: JSONOutputValue { self?.jsonValue ?? .null }
+    public var jsonValue: JSONValue { self?.jsonValue ?? .null }
+    public var browserValue: JSONValue { self?.browserValue ?? .null }
 }
 
 extension Array: JSONConvertible where Element: JSONConvertible {
-    package var jsonValue: JSONOutputValue { .list(map(\.jsonValue)) }
+    public var jsonValue: JSONValue { .array(map(\.jsonValue)) }
+    public var browserValue: JSONValue { .array(map(\.browserValue)) }
 }
 
-// MARK: - Identifiers, whose sentinel values become null
-
-extension BrokerID: JSONConvertible {
-    package var jsonValue: JSONOutputValue { .nonNegative(rawValue) }
+/// A number of Kafka's protocol that is negative if it is unknown.
+public protocol KafkaNumber: JSONConvertible {
+    associatedtype RawValue: SignedInteger, JSONConvertible
+    var rawValue: RawValue { get }
 }
 
-extension Offset: JSONConvertible {
-    package var jsonValue: JSONOutputValue { .nonNegative(rawValue) }
+extension KafkaNumber {
+    public var jsonValue: JSONValue { .nonNegative(rawValue) }
+    public var browserValue: JSONValue { rawValue.browserValue }
 }
 
-extension LeaderEpoch: JSONConvertible {
-    package var jsonValue: JSONOutputValue { .nonNegative(rawValue) }
-}
-
-extension ProducerID: JSONConvertible {
-    package var jsonValue: JSONOutputValue { .nonNegative(rawValue) }
-}
-
-extension Timestamp: JSONConvertible {
-    package var jsonValue: JSONOutputValue { .nonNegative(rawValue) }
-}
+extension BrokerID: KafkaNumber {}
+extension Offset: KafkaNumber {}
+extension LeaderEpoch: KafkaNumber {}
+extension ProducerID: KafkaNumber {}
+extension Timestamp: KafkaNumber {}
 
 extension TopicID: JSONConvertible {
-    package var jsonValue: JSONOutputValue { self == .zero ? .null : .text(description) }
+    public var jsonValue: JSONValue { self == .zero ? .null : .string(description) }
 }
 
 extension DirectoryID: JSONConvertible {
-    package var jsonValue: JSONOutputValue { self == .zero ? .null : .text(description) }
+    public var jsonValue: JSONValue { self == .zero ? .null : .string(description) }
 }
 
 extension TopicPartition: JSONConvertible {
-    package var jsonValue: JSONOutputValue { ["topic": topic, "partition": partition] }
-}
-
-extension NodeDescription: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
-        ["id": id, "host": address.host, "port": address.port]
-    }
+    public var jsonValue: JSONValue { ["topic": topic, "partition": partition] }
 }

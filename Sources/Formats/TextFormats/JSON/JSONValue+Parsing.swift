@@ -1,3 +1,5 @@
+public import Bytes
+
 extension JSONValue {
     /// The limits that the parser applies in addition to the grammar.
     public struct ParseOptions: Hashable, Sendable {
@@ -33,5 +35,11 @@ extension JSONValue {
     public init(parsing text: String, options: ParseOptions = ParseOptions()) throws(ParseError) {
         var parser = JSONParser(text, options: options)
         self = try parser.document()
+    }
+
+    /// Parses UTF-8 text. Returns nil if it is not JSON.
+    public init?(bytes: SharedBytes) {
+        guard let text = bytes.utf8 else { return nil }
+        do { try self.init(parsing: text) } catch { return nil }
     }
 }

@@ -16,11 +16,14 @@ public struct Properties: Hashable, Sendable {
         }
     }
 
-    private var values: [String: String] = [:]
+    public private(set) var values: [String: String] = [:]
     /// The keys in order of first appearance.
     public private(set) var keys: [String] = []
 
     public init() {}
+
+    /// Creates the properties with these values, in the order of their keys.
+    public init(_ values: [String: String]) { (self.values, keys) = (values, values.keys.sorted()) }
 
     /// Parses the text of a properties file.
     public init(parsing text: String) throws(ParseError) {

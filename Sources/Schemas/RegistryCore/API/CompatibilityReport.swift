@@ -27,7 +27,7 @@ struct CompatibilityReport {
                 "kind": .string(difference.kind), "path": .string(difference.path),
                 "description": .string(difference.description),
                 "example": difference.example.map(JSONValue.string),
-                "suggestion": .string(difference.suggestion), "version": .int(version),
+                "suggestion": .string(difference.suggestion), "version": .integer(version),
                 "direction": .string(isBackward ? "backward" : "forward"),
             ])
         }

@@ -17,7 +17,7 @@ extension RequestHandler {
             }
             for version in all { try checkUnreferenced(version.place) }
             return Reply(
-                .array(all.map { .int($0.version) }),
+                .array(all.map { .integer($0.version) }),
                 writing: all.map { .schema($0.place, nil) } + settingTombstones(of: subject))
         }
         guard !live.isEmpty else {
@@ -27,7 +27,7 @@ extension RequestHandler {
         }
         for version in live { try checkUnreferenced(version.place) }
         return Reply(
-            .array(live.map { .int($0.version) }),
+            .array(live.map { .integer($0.version) }),
             writing: [.deleteSubject(subject, through: last.version)])
     }
 
@@ -55,11 +55,11 @@ extension RequestHandler {
                     .versionNotSoftDeleted,
                     "\(name) was not deleted first before being permanently deleted")
             }
-            return Reply(.int(found.version), writing: [.schema(found.place, nil)])
+            return Reply(.integer(found.version), writing: [.schema(found.place, nil)])
         }
         let deleted = RegistryRecord.Schema(
             id: found.schema.id, content: found.schema.content, isDeleted: true)
-        return Reply(.int(found.version), writing: [.schema(found.place, deleted)])
+        return Reply(.integer(found.version), writing: [.schema(found.place, deleted)])
     }
 
     func deleteContext() throws(RegistryError) -> Reply {

@@ -11,7 +11,7 @@ extension RequestHandler {
         let highest = request.flag("fetchMaxId") ? store.highestIDs[found.context] : nil
         return Reply(
             try json(of: found.schema, in: found.context).adding([
-                "maxId": highest.map(JSONValue.int)
+                "maxId": highest.map(JSONValue.integer)
             ]))
     }
 
@@ -28,7 +28,7 @@ extension RequestHandler {
     func versionsByID() throws(RegistryError) -> Reply {
         try page(visibleVersionsByID()) {
             JSONValue(fields: [
-                "subject": .string($0.place.subject.description), "version": .int($0.version),
+                "subject": .string($0.place.subject.description), "version": .integer($0.version),
             ])
         }
     }
@@ -40,7 +40,7 @@ extension RequestHandler {
 
     func idsByGUID() throws(RegistryError) -> Reply {
         try page(registrationsByGUID()) {
-            JSONValue(fields: ["context": .string($0.context.text), "id": .int($0.schema.id)])
+            JSONValue(fields: ["context": .string($0.context.text), "id": .integer($0.schema.id)])
         }
     }
 
@@ -124,7 +124,7 @@ extension RequestHandler {
         guard all.contains(where: { includesDeleted || !$0.isDeleted }) else {
             throw .subjectNotFound(subject)
         }
-        return try page(all.filter { selects(isDeleted: $0.isDeleted) }) { .int($0.version) }
+        return try page(all.filter { selects(isDeleted: $0.isDeleted) }) { .integer($0.version) }
     }
 
     func getVersion() throws(RegistryError) -> Reply {
@@ -139,7 +139,7 @@ extension RequestHandler {
     func listReferrers() throws(RegistryError) -> Reply {
         let referrers = store.liveReferrers(of: try storedVersion(includingDeleted: true).place)
             .filter { isAllowed(.describe, on: $0.place.subject) }
-        return try page(Set(referrers.map(\.schema.id)).sorted()) { .int($0) }
+        return try page(Set(referrers.map(\.schema.id)).sorted()) { .integer($0) }
     }
 
     func latestWithMetadata() throws(RegistryError) -> Reply {
@@ -197,8 +197,8 @@ extension RequestHandler {
     func json(of version: StoredVersion) throws(RegistryError) -> JSONValue {
         let subject = version.place.subject
         return JSONValue(fields: [
-            "subject": .string(subject.description), "version": .int(version.version),
-            "id": .int(version.schema.id),
+            "subject": .string(subject.description), "version": .integer(version.version),
+            "id": .integer(version.schema.id),
         ])
         .merging(try json(of: version.schema, in: subject.context))
         .adding(["deleted": version.isDeleted ? .bool(true) : nil])

@@ -146,7 +146,7 @@ extension RequestHandler {
     }
 
     private func json(registered version: StoredVersion) throws(RegistryError) -> JSONValue {
-        JSONValue(fields: ["id": .int(version.schema.id), "version": .int(version.version)])
+        JSONValue(fields: ["id": .integer(version.schema.id), "version": .integer(version.version)])
             .merging(try json(of: version.schema, in: version.place.subject.context))
     }
 

@@ -1,21 +1,6 @@
-package import Bytes
-package import TextFormats
+internal import TextFormats
 
 extension JSONValue {
-    /// Creates an object with these members in order. A nil value omits the member.
-    package init(fields: KeyValuePairs<String, JSONValue?>) {
-        self = .object(
-            fields.compactMap { name, value in value.map { Member(name: name, value: $0) } })
-    }
-
-    /// Parses UTF-8 text. Returns nil if it is not JSON.
-    package init?(utf8 bytes: SharedBytes) {
-        guard let text = bytes.utf8 else { return nil }
-        do { try self.init(parsing: text) } catch { return nil }
-    }
-
-    static func int(_ value: some BinaryInteger) -> JSONValue { .number(JSONNumber(value)) }
-
     /// Returns an array, or nil if there are no elements.
     static func nonEmpty(_ elements: [JSONValue]) -> JSONValue? {
         elements.isEmpty ? nil : .array(elements)
@@ -27,11 +12,6 @@ extension JSONValue {
     /// Returns this object with further members at its end.
     func adding(_ fields: KeyValuePairs<String, JSONValue?>) -> JSONValue {
         merging(JSONValue(fields: fields))
-    }
-
-    /// Returns this object with the members of `other` at its end.
-    func merging(_ other: JSONValue) -> JSONValue {
-        .object((members ?? []) + (other.members ?? []))
     }
 
     /// The value of a number, or of a string that contains one. Confluent's registry accepts both.

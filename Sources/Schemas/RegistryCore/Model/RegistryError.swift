@@ -54,7 +54,7 @@ public struct RegistryError: Error, Hashable, Sendable, CustomStringConvertible 
 
     /// The body of the response.
     public var body: String {
-        JSONValue(fields: ["error_code": .int(code.rawValue), "message": .string(description)])
+        JSONValue(fields: ["error_code": .integer(code.rawValue), "message": .string(description)])
             .text()
     }
 

@@ -45,7 +45,7 @@ struct SchemaContent: Hashable, Sendable {
         let references = references.map {
             JSONValue(fields: [
                 "name": .string($0.name), "subject": .string($0.subject),
-                "version": .int($0.version),
+                "version": .integer($0.version),
             ])
         }
         return JSONValue(fields: [

@@ -62,7 +62,7 @@ extension RegistryService {
                 case .success(let response):
                     let code =
                         response.status == 500
-                        ? JSONValue(utf8: response.body)?["error_code"]?.number?.int64 : nil
+                        ? JSONValue(bytes: response.body)?["error_code"]?.number?.int64 : nil
                     guard code != Int64(RegistryError.Code.unknownLeader.rawValue) else {
                         return routeLater(pending, change)
                     }

@@ -58,7 +58,7 @@ enum RegistryRecord: Hashable, Sendable {
             -> JSONValue
         {
             JSONValue(fields: ["keytype": .string(type)]).adding(fields).adding([
-                "magic": .int(magic)
+                "magic": .integer(magic)
             ])
         }
         func name(_ subject: Subject) -> JSONValue? {
@@ -75,10 +75,10 @@ enum RegistryRecord: Hashable, Sendable {
         switch self {
         case .schema(let place, let schema):
             let fields: KeyValuePairs = [
-                "subject": name(place.subject), "version": .int(place.version),
+                "subject": name(place.subject), "version": .integer(place.version),
             ]
             let value = schema.map {
-                JSONValue(fields: fields).adding(["id": .int($0.id)])
+                JSONValue(fields: fields).adding(["id": .integer($0.id)])
                     .merging($0.content.json(omitsAvro: true)).adding([
                         "deleted": .bool($0.isDeleted)
                     ])
@@ -89,7 +89,8 @@ enum RegistryRecord: Hashable, Sendable {
             return scoped(
                 "MODE", subject, mode.map { JSONValue(fields: ["mode": .string($0.rawValue)]) })
         case .deleteSubject(let subject, let version):
-            return scoped("DELETE_SUBJECT", subject, JSONValue(fields: ["version": .int(version)]))
+            return scoped(
+                "DELETE_SUBJECT", subject, JSONValue(fields: ["version": .integer(version)]))
         case .clearSubject(let subject): return scoped("CLEAR_SUBJECT", subject, .object([]))
         case .context(let context, let exists):
             let fields: KeyValuePairs<String, JSONValue?> = [
@@ -97,12 +98,14 @@ enum RegistryRecord: Hashable, Sendable {
             ]
             return (key("CONTEXT", fields), exists ? JSONValue(fields: fields) : nil)
         case .claim(let claim):
-            let value = JSONValue(fields: ["token": .int(claim.token), "nonce": .int(claim.nonce)])
+            let value = JSONValue(fields: [
+                "token": .integer(claim.token), "nonce": .integer(claim.nonce),
+            ])
             return (key("NOOP", [:]), value)
         case .highestID(let context, let id):
             return (
                 key("NOOP", ["subject": .string(":\(context):")]),
-                JSONValue(fields: ["maxId": .int(id)])
+                JSONValue(fields: ["maxId": .integer(id)])
             )
         }
     }
@@ -113,10 +116,10 @@ extension RegistryRecord {
     static func decode(key: SharedBytes, value: SharedBytes?) throws(RegistryError)
         -> RegistryRecord?
     {
-        guard let key = JSONValue(utf8: key), let type = key["keytype"]?.string else {
+        guard let key = JSONValue(bytes: key), let type = key["keytype"]?.string else {
             throw corrupt("The key is not a JSON object with a keytype.")
         }
-        let json = value.flatMap(JSONValue.init(utf8:))
+        let json = value.flatMap(JSONValue.init(bytes:))
         let subject = Subject(key["subject"]?.string ?? "")
         if type == "NOOP" {
             guard key["subject"]?.string?.isEmpty == false else { return json.flatMap(claim(in:)) }

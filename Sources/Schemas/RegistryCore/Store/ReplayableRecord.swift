@@ -16,7 +16,7 @@ public struct ReplayableRecord: Sendable {
         result = Result { () throws(RegistryError) in
             try RegistryRecord.decode(key: key, value: value)
         }
-        guard case .failure = result, let json = value.flatMap(JSONValue.init(utf8:)),
+        guard case .failure = result, let json = value.flatMap(JSONValue.init(bytes:)),
             let id = json["id"]?.int32, id <= Self.salvagedIDMax
         else { return }
         salvagedID = (id, Subject(json["subject"]?.string ?? "").context)

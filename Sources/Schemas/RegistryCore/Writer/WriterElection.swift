@@ -99,7 +99,8 @@ public struct WriterElection: Sendable {
     ) {
         (memberID, self.generation, sentAt) = (id, generation, nil)
         let candidates = members.compactMap { member -> (Int, String)? in
-            guard let json = JSONValue(utf8: member.metadata), json["eligible"]?.bool == true else {
+            guard let json = JSONValue(bytes: member.metadata), json["eligible"]?.bool == true
+            else {
                 return nil
             }
             return json["url"]?.string.map { (json["writer"]?.bool == true ? 0 : 1, $0) }

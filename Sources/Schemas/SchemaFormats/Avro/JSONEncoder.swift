@@ -68,8 +68,8 @@ struct JSONEncoder {
         switch (types[id.index].kind, value) {
         case (.null, .null): return .null
         case (.boolean, .boolean(let flag)): return .bool(flag)
-        case (.int, .int(let number)): return .number(JSONNumber(number))
-        case (.long, .long(let number)): return .number(JSONNumber(number))
+        case (.int, .int(let number)): return .integer(number)
+        case (.long, .long(let number)): return .integer(number)
         case (.float, .float(let number)): return floatingPoint(number.javaText)
         case (.double, .double(let number)): return floatingPoint(number.javaText)
         case (.string, .string(let text)): return .string(text)

@@ -73,7 +73,7 @@ public struct ProtobufSchema: ParsedSchema {
         guard let indexes = Self.indexes(of: message.fullName, in: file.messages) else {
             throw PayloadError("The schema does not declare the message \(message.fullName).")
         }
-        var writer = ProtobufWriter()
+        var writer = ProtobufWireWriter()
         // A count of zero stands for the first message.
         for number in indexes == [0] ? [0] : [indexes.count] + indexes {
             writer.varint(Int64(number).zigZag)
@@ -127,11 +127,11 @@ public struct ProtobufSchema: ParsedSchema {
     private func splitIndexes(_ payload: ArraySlice<UInt8>) throws(PayloadError) -> (
         ProtobufMessage, ArraySlice<UInt8>
     ) {
-        var reader = ProtobufReader(payload)
-        let count = Int64(zigZag: try reader.varint())
+        var reader = ProtobufWireReader(payload)
+        let count = Int64(zigZag: try reader.read { try $0.varint() })
         var (message, candidates) = (count == 0 ? file.messages.first : nil, file.messages)
         for _ in 0..<max(count, 0) {
-            let index = Int64(zigZag: try reader.varint())
+            let index = Int64(zigZag: try reader.read { try $0.varint() })
             message = (0..<Int64(candidates.count)).contains(index) ? candidates[Int(index)] : nil
             guard let message else { break }
             candidates = message.messages.filter { !$0.isGenerated }

@@ -147,7 +147,7 @@ enum BrokerConfigValidator {
             case (_, nil): continue
             case (.set, let value?): configs[entry.name] = value
             case (.append, let value?), (.subtract, let value?):
-                guard let setting = Settings.broker(entry.name), setting.kind == .list else {
+                guard let setting = SettingTables.broker(entry.name), setting.kind == .list else {
                     continue
                 }
                 configs[entry.name] = entry.operation.applyToList(

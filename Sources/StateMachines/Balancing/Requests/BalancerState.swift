@@ -111,7 +111,7 @@ public struct BalancerState: Equatable, Sendable {
     }
 
     private static func number(_ value: some BinaryInteger) -> JSONValue {
-        .number(JSONNumber(value))
+        .integer(value)
     }
 
     private static func object(_ members: KeyValuePairs<String, JSONValue>) -> JSONValue {

@@ -1,26 +1,25 @@
+internal import Bytes
 internal import Model
 internal import StreamsCore
+internal import TextFormats
 
 extension StreamsMetrics {
     /// The metrics in Prometheus's text format. All names start with `martlet_streams_`, and a name that ends in
     /// `_total` is a counter.
     public var prometheusText: String {
-        var text = ""
+        var page = PrometheusWriter(prefix: "martlet_streams_")
         for family in instanceFamilies + threadFamilies + taskFamilies where !family.samples.isEmpty
         {
-            let name = "martlet_streams_\(family.name)"
-            text +=
-                "# HELP \(name) \(family.help)\n# TYPE \(name) \(name.hasSuffix("_total") ? "counter" : "gauge")\n"
-            // Application IDs, topics and stores have no characters that need escaping.
+            page.begin(
+                family.name, family.name.hasSuffix("_total") ? .counter : .gauge, family.help)
             for (labels, value) in family.samples {
-                let pairs = ([("application", applicationID)] + labels).map { "\($0)=\"\($1)\"" }
-                text += "\(name){\(pairs.joined(separator: ","))} \(value)\n"
+                page.add(value, labels: [("application", applicationID)] + labels)
             }
         }
-        return text
+        return String(decoding: page.finish().array, as: UTF8.self)
     }
 
-    private typealias Sample = (labels: [(String, String)], value: any CustomStringConvertible)
+    private typealias Sample = (labels: PrometheusWriter.Labels, value: any Numeric)
     private typealias Family = (name: String, help: String, samples: [Sample])
 
     private var instanceFamilies: [Family] {
@@ -36,7 +35,7 @@ extension StreamsMetrics {
 
     private var threadFamilies: [Family] {
         func family(
-            _ name: String, _ help: String, _ value: (ThreadMetrics) -> any CustomStringConvertible
+            _ name: String, _ help: String, _ value: (ThreadMetrics) -> any Numeric
         ) -> Family {
             (name, help, threads.map { ([("thread", String($0.index))], value($0)) })
         }

@@ -1,6 +1,7 @@
 internal import Balancing
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 internal import ToolKit
 
 /// The execution of `cluster drain`, `cluster decommission`, `cluster rebalance` and `topics --alter

@@ -1,5 +1,6 @@
 internal import Balancing
 internal import Model
+internal import TextFormats
 internal import ToolKit
 
 /// The text and JSON forms of a plan and of the balancer's state.
@@ -62,13 +63,13 @@ enum BalancerReport {
 
     /// Returns the plan as JSON. The document is also a valid input for `reassign-partitions`.
     static func json(of plan: BalancingPlan, in layout: ClusterLayout, status: String)
-        -> JSONOutputValue
+        -> JSONValue
     {
         let racks = racks(in: layout)
-        func json(_ load: BalancingPlan.Load) -> JSONOutputValue {
+        func json(_ load: BalancingPlan.Load) -> JSONValue {
             ["replicas": load.replicas, "leaders": load.leaders, "bytes": load.bytes]
         }
-        let brokers = plan.loads.map { load -> JSONOutputValue in
+        let brokers = plan.loads.map { load -> JSONValue in
             [
                 "id": load.id, "rack": racks[load.id], "before": json(load.before),
                 "after": json(load.after),

@@ -1,6 +1,7 @@
 internal import Balancing
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 internal import ToolKit
 
 /// The subcommands of `martlet cluster` that use the balancer.
@@ -78,7 +79,7 @@ enum BalancerSubcommands {
                 "isRebalancing": requests.rebalanceID != nil,
                 "drainedBrokers": requests.drainedBrokers.sorted(),
                 "replicationFactors": factors.map {
-                    ["topic": $0, "factor": $1] as JSONOutputValue
+                    ["topic": $0, "factor": $1] as JSONValue
                 },
                 "pendingMoves": state.pendingMoves, "pendingBytes": state.pendingBytes,
                 "throttle": state.throttle, "hasSizes": state.hasSizes, "moves": described,

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 package import ToolKit
 internal import Wire
 
@@ -21,7 +22,7 @@ package enum BrokerApiVersionsCommand: Tool {
             try await admin.describeCluster()
         }
         var code = ExitCode.success
-        var nodes: [JSONOutputValue] = []
+        var nodes: [JSONValue] = []
         for node in cluster.nodes {
             let head =
                 "\(node.address) (id: \(node.id.rawValue) rack: \(node.rack ?? "null") "
@@ -50,9 +51,9 @@ package enum BrokerApiVersionsCommand: Tool {
     /// Returns a node and its supported API versions as `--json` prints them. `versions` is nil if the request to the
     /// node failed.
     private static func json(_ node: NodeDescription, _ versions: NodeApiVersions?)
-        -> JSONOutputValue
+        -> JSONValue
     {
-        let apis = versions?.entries.sorted { $0.key < $1.key }.map { entry -> JSONOutputValue in
+        let apis = versions?.entries.sorted { $0.key < $1.key }.map { entry -> JSONValue in
             let apiInfo = ApiKey(rawValue: entry.key).descriptor
             var usable: Int16?
             if let ours = apiInfo?.stableVersions, ours.upperBound >= entry.min,

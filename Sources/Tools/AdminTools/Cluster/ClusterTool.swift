@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-cluster` tool, which prints the cluster ID, lists nodes and unregisters decommissioned nodes. Martlet
@@ -83,7 +84,7 @@ package enum ClusterTool: Tool {
             }
             let lines: [String]
             if word == "cluster-id" {
-                let document: JSONOutputValue = ["clusterId": cluster.clusterID]
+                let document: JSONValue = ["clusterId": cluster.clusterID]
                 lines = [arguments.isJSON ? document.rendered : "Cluster ID: \(cluster.clusterID)"]
             } else if arguments.isJSON {
                 lines = [json(cluster.nodes, ofControllers: isController).rendered]
@@ -113,7 +114,7 @@ package enum ClusterTool: Tool {
         host.output.line(line)
     }
 
-    private static func json(_ nodes: [NodeDescription], ofControllers: Bool) -> JSONOutputValue {
+    private static func json(_ nodes: [NodeDescription], ofControllers: Bool) -> JSONValue {
         let type = ofControllers ? "controller" : "broker"
         let described = nodes.map { node in
             node.jsonValue.merging([

@@ -1,6 +1,7 @@
 internal import ClientRuntime
 internal import Metadata
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-features` tool, which describes, upgrades and downgrades finalized feature levels (Kafka's
@@ -72,13 +73,13 @@ extension FeatureCommand {
         return ExitCode.success
     }
 
-    private static func json(_ versions: NodeApiVersions) -> JSONOutputValue {
+    private static func json(_ versions: NodeApiVersions) -> JSONValue {
         let features = versions.supportedFeatures.sorted { $0.key < $1.key }.map { name, range in
             FeatureLevels.json(feature: name, level: versions.finalizedFeatures[name] ?? 0)
                 .merging(["supportedMinLevel": range.min, "supportedMaxLevel": range.max])
         }
         return [
-            "epoch": JSONOutputValue.nonNegative(versions.finalizedEpoch), "features": features,
+            "epoch": JSONValue.nonNegative(versions.finalizedEpoch), "features": features,
         ]
     }
 

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-log-dirs` tool, which describes the log directories of brokers and the replicas in them.
@@ -58,8 +59,8 @@ package enum LogDirsCommand: Tool {
     /// and partition fields.
     private static func document(
         _ brokers: [(BrokerID, [LogDirectoryDescription])], topics: Set<Identifier>
-    ) -> JSONOutputValue {
-        func describe(_ directory: LogDirectoryDescription) -> JSONOutputValue {
+    ) -> JSONValue {
+        func describe(_ directory: LogDirectoryDescription) -> JSONValue {
             let replicas = directory.replicas.filter {
                 topics.isEmpty || topics.contains($0.partition.topic)
             }
@@ -70,7 +71,7 @@ package enum LogDirsCommand: Tool {
                 "partitions": replicas,
             ]
         }
-        let described = brokers.map { broker -> JSONOutputValue in
+        let described = brokers.map { broker -> JSONValue in
             ["id": broker.0, "logDirs": broker.1.map(describe)]
         }
         return ["brokers": described]
@@ -100,21 +101,21 @@ package enum LogDirsCommand: Tool {
     static func json(
         _ brokers: [(BrokerID, [LogDirectoryDescription])], topics: Set<Identifier>
     ) -> String {
-        let parts = brokers.map { broker, directories -> JSONOutputValue in
+        let parts = brokers.map { broker, directories -> JSONValue in
             let sorted = directories.sorted { $0.path < $1.path }
             return ["broker": broker.rawValue, "logDirs": sorted.map { json($0, topics) }]
         }
-        let document: JSONOutputValue = ["brokers": parts, "version": 1]
+        let document: JSONValue = ["brokers": parts, "version": 1]
         return document.rendered
     }
 
     private static func json(_ directory: LogDirectoryDescription, _ topics: Set<Identifier>)
-        -> JSONOutputValue
+        -> JSONValue
     {
         let error = directory.error == .none ? nil : javaName(directory.error)
         let partitions = directory.replicas.filter {
             topics.isEmpty || topics.contains($0.partition.topic)
-        }.map { replica -> JSONOutputValue in
+        }.map { replica -> JSONValue in
             [
                 "partition": replica.partition.description, "size": replica.size,
                 "offsetLag": replica.offsetLag, "isFuture": replica.isFuture,

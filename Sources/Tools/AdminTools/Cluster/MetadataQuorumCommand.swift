@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-metadata-quorum` tool, which describes the KRaft quorum's leader, voters and replication lag, and adds or
@@ -84,13 +85,13 @@ package enum MetadataQuorumCommand: Tool {
     }
 
     /// Returns the quorum description as JSON, with the fields of both `--status` and `--replication`.
-    static func json(_ quorum: QuorumDescription, clusterID: String) -> JSONOutputValue {
+    static func json(_ quorum: QuorumDescription, clusterID: String) -> JSONValue {
         let leader = quorum.voters.first { $0.id == quorum.leaderID }
         func lag(_ replica: QuorumReplica) -> Int64? {
             guard let leader, replica.logEndOffset >= .zero else { return nil }
             return leader.logEndOffset - replica.logEndOffset
         }
-        func describe(_ replica: QuorumReplica) -> JSONOutputValue {
+        func describe(_ replica: QuorumReplica) -> JSONValue {
             let endpoints = (quorum.endpoints[replica.id] ?? []).map {
                 "\($0.listener)://\(address(of: $0))"
             }
@@ -107,7 +108,7 @@ package enum MetadataQuorumCommand: Tool {
             "clusterId": clusterID, "leaderId": quorum.leaderID,
             "leaderEpoch": quorum.leaderEpoch.rawValue, "highWatermark": quorum.highWatermark,
             "maxFollowerLag": maxLag,
-            "maxFollowerLagTimeMs": JSONOutputValue.nonNegative(lagTime(quorum, leader)),
+            "maxFollowerLagTimeMs": JSONValue.nonNegative(lagTime(quorum, leader)),
             "voters": quorum.voters.map(describe), "observers": quorum.observers.map(describe),
         ]
     }

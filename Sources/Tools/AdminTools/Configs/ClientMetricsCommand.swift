@@ -1,6 +1,7 @@
 internal import ClientRuntime
 internal import Model
 internal import Platform
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-client-metrics` tool, which manages client metrics subscriptions (KIP-714). Each subscription is a config
@@ -100,8 +101,8 @@ package enum ClientMetricsCommand: Tool {
 
     private static func json(
         _ action: String, _ name: String?, _ admin: Admin
-    ) async throws(ToolFailure) -> JSONOutputValue {
-        var subscriptions: [JSONOutputValue] = []
+    ) async throws(ToolFailure) -> JSONValue {
+        var subscriptions: [JSONValue] = []
         for name in try await names(action, name, admin) {
             if action == "list" {
                 subscriptions.append(["name": name])

@@ -102,12 +102,12 @@ package enum ConfigCommand: Tool {
     /// The quotas and SCRAM credentials of users, clients or IP addresses, as `--json` prints them.
     private static func quotasJSON(
         _ subject: QuotaConfigs.EntitySelection, _ admin: Admin
-    ) async throws(ToolFailure) -> JSONOutputValue {
+    ) async throws(ToolFailure) -> JSONValue {
         let quotas = try await QuotaConfigs.describe(subject, admin).map {
             QuotaConfigs.json($0.entity, $0.limits)
         }
         let users = try await ScramConfigs.describe(subject, admin).map {
-            found -> JSONOutputValue in
+            found -> JSONValue in
             ["user": found.user, "credentials": found.credentials]
         }
         return ["quotas": quotas, "scramCredentials": users]
@@ -141,7 +141,7 @@ package enum ConfigCommand: Tool {
             } else {
                 try await names(entity, admin, usesMetadataRequest: checksTopic)
             }
-        var entities: [JSONOutputValue] = []
+        var entities: [JSONValue] = []
         for name in selectedNames {
             if checksTopic, entity.name != nil { try await checkTopic(name, admin) }
             let resource = ConfigResource(entity.kind, name)
@@ -151,7 +151,7 @@ package enum ConfigCommand: Tool {
             let entries = described.first?.entries ?? []
             if arguments.isJSON {
                 entities.append([
-                    "entityType": entity.plural, "entityName": JSONOutputValue.nonEmpty(name.text),
+                    "entityType": entity.plural, "entityName": JSONValue.nonEmpty(name.text),
                     "configs": selected(entries, of: entity, named: name.text, isAll: isAll),
                 ])
                 continue
@@ -308,7 +308,7 @@ package enum ConfigCommand: Tool {
     /// Returns a warning if `name` is not a broker setting. Like Kafka, the cluster accepts any name, because a plugin
     /// may define it.
     private static func warning(aboutBrokerConfig name: String) -> String? {
-        guard case .unknown(let hint) = Settings.classify(name) else { return nil }
+        guard case .unknown(let hint) = SettingTables.classify(name) else { return nil }
         return "warning: \(name) is not a known broker setting, so Martlet ignores it"
             + (hint.map { " (\($0))" } ?? "") + "."
     }

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 internal import ToolKit
 
 /// The part of `kafka-configs` that handles quotas of users, clients and IP addresses (KIP-546). `ScramConfigs` handles
@@ -89,14 +90,14 @@ enum QuotaConfigs {
 
     /// The quotas of one entity as `--json` prints them. A null name stands for the default entity.
     static func json(_ entity: [QuotaEntityComponent], _ limits: [(String, Double)])
-        -> JSONOutputValue
+        -> JSONValue
     {
-        var parts: [JSONOutputValue] = []
+        var parts: [JSONValue] = []
         for row in rows {
             guard let part = entity.first(where: { $0.kind == row.kind }) else { continue }
             parts.append(["entityType": row.plural, "entityName": part.name])
         }
-        let configs = limits.map { limit -> JSONOutputValue in ["name": limit.0, "value": limit.1] }
+        let configs = limits.map { limit -> JSONValue in ["name": limit.0, "value": limit.1] }
         return ["entity": parts, "configs": configs]
     }
 

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-groups` tool, which lists groups of all types.

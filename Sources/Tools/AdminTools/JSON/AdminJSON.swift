@@ -1,12 +1,13 @@
 internal import Bytes
-internal import ClientRuntime
-package import Model
-package import ToolKit
+public import ClientRuntime
+public import Model
+public import TextFormats
+internal import ToolKit
 
 // The `--json` representations of the admin client's results. `GroupJSON.swift` has those of groups.
 
 extension ConfigEntry: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         [
             "name": name, "value": value, "source": source.name, "isSensitive": isSensitive,
             "isReadOnly": isReadOnly, "synonyms": synonyms,
@@ -15,19 +16,19 @@ extension ConfigEntry: JSONConvertible {
 }
 
 extension ConfigEntry.Synonym: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         ["name": name, "value": value, "source": source.name]
     }
 }
 
 extension ScramCredentialInfo: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         ["mechanism": ScramMechanism(rawValue: mechanism)?.name, "iterations": iterations]
     }
 }
 
 extension AclBinding: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         [
             "resourceType": kind.text, "resourceName": name, "patternType": pattern.text,
             "principal": principal, "host": host, "operation": operation.text,
@@ -37,17 +38,17 @@ extension AclBinding: JSONConvertible {
 }
 
 extension DelegationToken: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         [
             "tokenId": id, "hmac": hmac.base64, "owner": owner,
-            "requester": JSONOutputValue.nonEmpty(requester.text), "renewers": renewers,
+            "requester": JSONValue.nonEmpty(requester.text), "renewers": renewers,
             "issueTimestamp": issued, "expiryTimestamp": expiry, "maxTimestamp": maxTimestamp,
         ]
     }
 }
 
 extension OngoingReassignment: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         partition.jsonValue.merging([
             "replicas": replicas, "addingReplicas": adding, "removingReplicas": removing,
         ])
@@ -55,16 +56,16 @@ extension OngoingReassignment: JSONConvertible {
 }
 
 extension LogDirectoryReplica: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         partition.jsonValue.merging([
-            "sizeBytes": size, "offsetLag": JSONOutputValue.nonNegative(offsetLag),
+            "sizeBytes": size, "offsetLag": JSONValue.nonNegative(offsetLag),
             "isFuture": isFuture,
         ])
     }
 }
 
 extension TransactionListing: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         [
             "transactionalId": id, "coordinatorId": coordinator, "producerId": producerID,
             "state": state,
@@ -76,7 +77,7 @@ extension TransactionDescription {
     /// Returns the transaction as `--json` prints it.
     ///
     /// - Parameter now: The time up to which the duration of an open transaction is measured.
-    func jsonValue(now: Timestamp) -> JSONOutputValue {
+    func jsonValue(now: Timestamp) -> JSONValue {
         let duration = startedAt.map { (now - $0).inMilliseconds }
         return [
             "transactionalId": id, "coordinatorId": coordinator, "producerId": producerID,
@@ -87,11 +88,11 @@ extension TransactionDescription {
 }
 
 extension ProducerDescription: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         [
             "producerId": id, "producerEpoch": epoch,
-            "coordinatorEpoch": JSONOutputValue.nonNegative(coordinatorEpoch),
-            "lastSequence": JSONOutputValue.nonNegative(lastSequence),
+            "coordinatorEpoch": JSONValue.nonNegative(coordinatorEpoch),
+            "lastSequence": JSONValue.nonNegative(lastSequence),
             "lastTimestamp": lastTimestamp,
             "transactionStartOffset": transactionStart,
         ]

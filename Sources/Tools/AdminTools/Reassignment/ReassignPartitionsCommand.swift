@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-reassign-partitions` tool, which moves replicas between brokers or between a broker's log directories.

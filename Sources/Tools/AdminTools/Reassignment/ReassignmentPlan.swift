@@ -88,13 +88,13 @@ struct ReassignmentPlan: Equatable {
 
     /// The reassignment plan as single-line JSON, with fields in Kafka's order.
     var json: String {
-        let partitions = entries.map { entry -> JSONOutputValue in
+        let partitions = entries.map { entry -> JSONValue in
             [
                 "topic": entry.partition.topic, "partition": entry.partition.partition,
                 "replicas": entry.replicas.map(\.rawValue), "log_dirs": entry.directories,
             ]
         }
-        let document: JSONOutputValue = ["version": 1, "partitions": partitions]
+        let document: JSONValue = ["version": 1, "partitions": partitions]
         return document.rendered
     }
 

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-acls` tool, which adds, removes and lists ACLs (Kafka's `AclCommand`).

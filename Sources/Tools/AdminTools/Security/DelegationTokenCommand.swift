@@ -1,6 +1,7 @@
 internal import Bytes
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-delegation-tokens` tool, which creates, renews, expires and describes delegation tokens (KIP-48).

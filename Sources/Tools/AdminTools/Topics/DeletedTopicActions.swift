@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 internal import ToolKit
 
 /// The actions of `martlet topics` on deleted topics: `--list --deleted`, `--describe --deleted`, `--undelete` and
@@ -134,7 +135,7 @@ enum DeletedTopicActions {
         return "incomplete (partitions \(partitions))"
     }
 
-    private static func json(_ topic: DeletedTopicDescription) -> JSONOutputValue {
+    private static func json(_ topic: DeletedTopicDescription) -> JSONValue {
         [
             "name": topic.name, "topicId": topic.id, "deletedAt": topic.deletedAt,
             "expiresAt": topic.expiresAt, "partitionCount": topic.partitionCount,

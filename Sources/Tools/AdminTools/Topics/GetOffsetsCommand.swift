@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-get-offsets` tool, which prints the earliest or latest offset of partitions, or the offset for a
@@ -77,7 +78,7 @@ package enum GetOffsetsCommand: Tool {
         _ output: ToolOutput
     ) -> Int32 {
         var code = ExitCode.success
-        var offsets: [JSONOutputValue] = []
+        var offsets: [JSONValue] = []
         for (partition, result) in results {
             var listed: ListedOffset?
             switch result {

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-topics` tool, which creates, lists, describes, alters and deletes topics (Kafka's `TopicCommand`).
@@ -158,7 +159,7 @@ package enum TopicCommand: Tool {
     }
 
     /// Returns the JSON fields of a topic that both `--list` and `--describe` print.
-    static func json(_ topic: TopicDescription) -> JSONOutputValue {
+    static func json(_ topic: TopicDescription) -> JSONValue {
         ["name": topic.name, "topicId": topic.id, "isInternal": topic.isInternal]
     }
 

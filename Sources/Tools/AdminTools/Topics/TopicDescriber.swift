@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 internal import ToolKit
 
 /// The `--describe` action of `kafka-topics`.
@@ -49,7 +50,7 @@ struct TopicDescriber {
     ) async throws(ToolFailure) {
         let names = try await names(admin)
         guard !names.isEmpty else {
-            if arguments.isJSON { host.output.json(["topics": JSONOutputValue.list([])]) }
+            if arguments.isJSON { host.output.json(["topics": JSONValue.array([])]) }
             return
         }
         let described = try await mapClientError { () async throws(ClientError) in
@@ -59,7 +60,7 @@ struct TopicDescriber {
         let needsConfigs =
             arguments.has("under-min-isr-partitions")
             || arguments.has("at-min-isr-partitions") || showsTopics || arguments.isJSON
-        var topics: [JSONOutputValue] = []
+        var topics: [JSONValue] = []
         for (name, result) in described {
             let topic: TopicDescription
             switch result {
@@ -156,11 +157,11 @@ struct TopicDescriber {
     private func json(
         _ topic: TopicDescription, _ configs: [ConfigEntry],
         _ moves: [TopicPartition: OngoingReassignment]
-    ) -> JSONOutputValue? {
+    ) -> JSONValue? {
         let overrides = configs.filter { $0.source != .defaultValue }
         if arguments.has("topics-with-overrides"), overrides.isEmpty { return nil }
         let partitions = selectedPartitions(of: topic, configs, moves).map {
-            partition -> JSONOutputValue in
+            partition -> JSONValue in
             let move = moves[TopicPartition(topic.name, partition.partition)]
             return [
                 "partition": partition.partition, "leader": partition.leader,

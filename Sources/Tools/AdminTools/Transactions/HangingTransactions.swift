@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 internal import ToolKit
 
 /// The `find-hanging` command. A transaction is hanging if it has been open on a partition for longer than the maximum
@@ -61,7 +62,7 @@ extension TransactionsCommand {
             "LastTimestamp", "Duration(min)",
         ]
         let hanging = try await untrackedByCoordinator(suspects, admin)
-        let transactions = hanging.map { suspect -> JSONOutputValue in
+        let transactions = hanging.map { suspect -> JSONValue in
             let duration = now - suspect.producer.lastTimestamp
             return suspect.partition.jsonValue.merging(suspect.producer.jsonValue)
                 .merging(["durationMs": duration.inMilliseconds])

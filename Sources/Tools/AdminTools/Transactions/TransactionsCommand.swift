@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-transactions` tool, which describes transactions and active producers, and finds and aborts hanging
@@ -43,7 +44,7 @@ package enum TransactionsCommand: Tool {
     ]
 
     /// The result of a read-only subcommand, as a table with a header row and as a JSON document.
-    typealias Report = (rows: [[String]], json: JSONOutputValue)
+    typealias Report = (rows: [[String]], json: JSONValue)
 
     package static func run(
         _ arguments: Arguments, on host: ToolContext

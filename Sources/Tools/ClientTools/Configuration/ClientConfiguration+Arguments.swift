@@ -1,6 +1,7 @@
 internal import ClientRuntime
 internal import ClientSetup
 internal import Model
+internal import Settings
 internal import TextFormats
 internal import ToolKit
 
@@ -17,7 +18,7 @@ extension ProducerConfiguration {
     }
 
     static func acks(_ text: String) throws(ToolFailure) -> Acks {
-        do { return try Acks(property: text) } catch { throw ToolFailure(error) }
+        do { return try Acks.setting.parse(text) } catch { throw ToolFailure(error) }
     }
 }
 
@@ -35,7 +36,7 @@ extension ConsumerConfiguration {
     }
 
     static func parseIsolationLevel(_ text: String) throws(ToolFailure) -> IsolationLevel {
-        do { return try IsolationLevel(property: text) } catch { throw ToolFailure(error) }
+        do { return try IsolationLevel.setting.parse(text) } catch { throw ToolFailure(error) }
     }
 }
 

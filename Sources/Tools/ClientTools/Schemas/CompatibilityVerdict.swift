@@ -16,7 +16,7 @@ struct CompatibilityVerdict {
     }
 
     var json: JSONValue {
-        .object([
+        JSONValue(fields: [
             "subject": .string(subject), "compatible": .bool(isCompatible),
             "findings": .array(findings),
             "messages": .array(messages.map(JSONValue.string)),

@@ -87,15 +87,15 @@ struct RecordCheck {
 
     var json: JSONValue {
         let examples = examples.map {
-            JSONValue.object([
-                "partition": .number(JSONNumber($0.partition)),
-                "offset": .number(JSONNumber($0.offset)),
+            JSONValue(fields: [
+                "partition": .integer($0.partition),
+                "offset": .integer($0.offset),
                 "cause": .string($0.cause), "record": $0.record.map(JSONValue.string) ?? .null,
             ])
         }
-        return .object([
-            "topic": .string(topic.text), "checked": .number(JSONNumber(checked)),
-            "failed": .number(JSONNumber(failed)), "examples": .array(examples),
+        return JSONValue(fields: [
+            "topic": .string(topic.text), "checked": .integer(checked),
+            "failed": .integer(failed), "examples": .array(examples),
         ])
     }
 }

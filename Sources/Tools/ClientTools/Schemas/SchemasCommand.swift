@@ -130,7 +130,7 @@ package struct SchemasCommand: Tool {
     }
 
     private static func summary(of entry: JSONValue) -> JSONValue {
-        .object([
+        JSONValue(fields: [
             "subject": entry["subject"] ?? .null, "version": entry["version"] ?? .null,
             "id": entry["id"] ?? .null,
             "schemaType": entry["schemaType"] ?? .string(SchemaType.avro.rawValue),
@@ -173,8 +173,8 @@ package struct SchemasCommand: Tool {
         if arguments.isJSON {
             printJSON([
                 "subject": .string(registered.subject),
-                "version": .number(JSONNumber(registered.version)),
-                "id": .number(JSONNumber(registered.id)),
+                "version": .integer(registered.version),
+                "id": .integer(registered.id),
                 "findings": .array(verdict.isCompatible ? verdict.findings : []),
             ])
         } else {
@@ -221,16 +221,16 @@ package struct SchemasCommand: Tool {
         throws(ToolFailure) -> CompatibilityVerdict
     {
         let references = definition.references.map {
-            JSONValue.object([
+            JSONValue(fields: [
                 "name": .string($0.name), "subject": .string($0.subject),
-                "version": .number(JSONNumber($0.version)),
+                "version": .integer($0.version),
             ])
         }
         let response = try registry.send(
             "POST",
             ["compatibility", "subjects", subject, "versions"] + (version.map { [$0] } ?? []),
             query: [("verbose", "true"), ("findings", "true")],
-            body: .object([
+            body: JSONValue(fields: [
                 "schema": .string(definition.text), "schemaType": .string(definition.type.rawValue),
                 "references": .array(references),
             ]))
@@ -266,13 +266,7 @@ package struct SchemasCommand: Tool {
             type: type, text: try host.text(ofFile: path), references: references)
     }
 
-    private func printJSON(_ members: KeyValuePairs<String, JSONValue>) {
-        host.output.line(JSONValue.object(members).text())
-    }
-}
-
-extension JSONValue {
-    static func object(_ members: KeyValuePairs<String, JSONValue>) -> JSONValue {
-        .object(members.map { Member(name: $0.key, value: $0.value) })
+    private func printJSON(_ fields: KeyValuePairs<String, JSONValue?>) {
+        host.output.line(JSONValue(fields: fields).text())
     }
 }

@@ -111,9 +111,9 @@ struct VerifiableConsumerRun: Sendable {
         for await event in consumer.rebalances {
             switch event {
             case .assigned(let partitions):
-                output.event("partitions_assigned", VerifiableEvent.partitions(partitions))
+                output.event("partitions_assigned", ["partitions": partitions])
             case .revoked(let partitions), .lost(let partitions):
-                output.event("partitions_revoked", VerifiableEvent.partitions(partitions))
+                output.event("partitions_revoked", ["partitions": partitions])
             case .commitFailed(let error):
                 output.event("offsets_committed", Self.failedCommit([:], error))
             }
@@ -165,7 +165,7 @@ struct VerifiableConsumerRun: Sendable {
         do {
             try await consumer.commit(offsets)
             output.event(
-                "offsets_committed", [("offsets", Self.list(offsets)), ("success", .flag(true))])
+                "offsets_committed", ["offsets": Self.list(offsets), "success": true])
         } catch {
             output.event("offsets_committed", Self.failedCommit(offsets, error))
         }
@@ -174,7 +174,7 @@ struct VerifiableConsumerRun: Sendable {
     // MARK: Event fields
 
     /// Returns the fields of `records_consumed`: the record count and offset range of each partition.
-    static func consumed(_ records: [ConsumerRecord]) -> [(name: String, value: JSONOutputValue)] {
+    static func consumed(_ records: [ConsumerRecord]) -> JSONValue {
         var seen: [TopicPartition: (count: Int64, first: Offset, last: Offset)] = [:]
         for record in records {
             let before = seen[record.partition]
@@ -183,30 +183,23 @@ struct VerifiableConsumerRun: Sendable {
             )
         }
         let partitions = seen.sorted { $0.key < $1.key }.map { partition, found in
-            JSONOutputValue.object(
-                VerifiableEvent.partitionFields(partition) + [
-                    ("count", .number(found.count)), ("minOffset", .number(found.first.rawValue)),
-                    ("maxOffset", .number(found.last.rawValue)),
-                ])
+            partition.jsonValue.merging([
+                "count": found.count, "minOffset": found.first.rawValue,
+                "maxOffset": found.last.rawValue,
+            ])
         }
-        return [("count", .number(Int64(records.count))), ("partitions", .list(partitions))]
+        return ["count": records.count, "partitions": partitions]
     }
 
-    private static func list(_ offsets: [TopicPartition: CommittedOffset]) -> JSONOutputValue {
-        .list(
-            offsets.sorted { $0.key < $1.key }.map { partition, committed in
-                .object(
-                    VerifiableEvent.partitionFields(partition)
-                        + [("offset", .number(committed.offset.rawValue))])
-            })
+    private static func list(_ offsets: [TopicPartition: CommittedOffset]) -> [JSONValue] {
+        offsets.sorted { $0.key < $1.key }.map {
+            $0.jsonValue.merging(["offset": $1.offset.rawValue])
+        }
     }
 
-    static func failedCommit(
-        _ offsets: [TopicPartition: CommittedOffset], _ error: ClientError
-    ) -> [(name: String, value: JSONOutputValue)] {
-        [
-            ("offsets", list(offsets)), ("error", .text(error.description)),
-            ("success", .flag(false)),
-        ]
+    static func failedCommit(_ offsets: [TopicPartition: CommittedOffset], _ error: ClientError)
+        -> JSONValue
+    {
+        ["offsets": list(offsets), "error": error.description, "success": false]
     }
 }

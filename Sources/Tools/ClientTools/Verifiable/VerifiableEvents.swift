@@ -2,39 +2,23 @@ internal import Bytes
 internal import ClientRuntime
 internal import Model
 internal import Platform
+internal import TextFormats
 internal import ToolKit
 
 /// The events of the verifiable clients, printed as one JSON object per line for test harnesses to parse.
 enum VerifiableEvent {
     /// Formats a verifiable client's event as one JSON line with its timestamp, name and fields.
-    static func line(
-        _ name: String, at time: Timestamp, _ members: [(name: String, value: JSONOutputValue)] = []
-    ) -> String {
-        JSONOutputValue.object(
-            [("timestamp", .number(time.rawValue)), ("name", .text(name))] + members
-        ).rendered
+    static func line(_ name: String, at time: Timestamp, _ members: JSONValue = [:]) -> String {
+        let head: JSONValue = ["timestamp": time.rawValue, "name": name]
+        return head.merging(members).rendered
     }
 
     /// Returns a record's key, value, partition and offset. Invalid UTF-8 is shown as replacement characters.
-    static func record(_ record: ConsumerRecord) -> [(name: String, value: JSONOutputValue)] {
-        [
-            ("key", .text(record.key?.readable)), ("value", .text(record.value?.readable)),
-        ] + partitionFields(record.partition) + [("offset", .number(record.offset.rawValue))]
-    }
-
-    static func partitions(_ partitions: [TopicPartition]) -> [(
-        name: String, value: JSONOutputValue
-    )] {
-        [("partitions", .list(partitions.map { .object(partitionFields($0)) }))]
-    }
-
-    static func partitionFields(_ partition: TopicPartition) -> [(
-        name: String, value: JSONOutputValue
-    )] {
-        [
-            ("topic", .text(partition.topic.text)),
-            ("partition", .number(Int64(partition.partition))),
-        ]
+    static func record(_ record: ConsumerRecord) -> JSONValue {
+        let content: JSONValue = ["key": record.key?.readable, "value": record.value?.readable]
+        return content.merging(record.partition.jsonValue).merging([
+            "offset": record.offset.rawValue
+        ])
     }
 }
 
@@ -42,7 +26,7 @@ extension ToolOutput {
     /// Prints an event with the current time. Flushes the output if `shouldFlush` is set, because test harnesses wait
     /// for these lines.
     func event(
-        _ name: String, _ members: [(name: String, value: JSONOutputValue)] = [],
+        _ name: String, _ members: JSONValue = [:],
         shouldFlush: Bool = true
     ) {
         line(VerifiableEvent.line(name, at: SystemClock.wall(), members))

@@ -3,6 +3,7 @@ internal import ClientRuntime
 internal import Model
 internal import Platform
 internal import Synchronization
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-verifiable-producer` tool, which produces increasing integers and prints the result of each send as JSON.
@@ -144,9 +145,9 @@ struct VerifiableProducerRun: Sendable {
         output.event(
             "tool_data",
             [
-                ("sent", .number(sentCount)), ("acked", .number(acknowledged.value)),
-                ("target_throughput", .number(plan.rate ?? -1)),
-                ("avg_throughput", .real(Double(acknowledged.value) / seconds)),
+                "sent": sentCount, "acked": acknowledged.value,
+                "target_throughput": plan.rate ?? -1,
+                "avg_throughput": Double(acknowledged.value) / seconds,
             ])
         return sentCount - acknowledged.value
     }
@@ -169,23 +170,17 @@ struct VerifiableProducerRun: Sendable {
     static func outcome(
         of number: Int64, _ result: Result<RecordMetadata, ClientError>,
         _ plan: VerifiableProducerWorkload
-    ) -> (name: String, members: [(name: String, value: JSONOutputValue)]) {
-        let content: [(name: String, value: JSONOutputValue)] = [
-            ("key", .text(plan.key(of: number))), ("value", .text(plan.value(of: number))),
-        ]
+    ) -> (name: String, members: JSONValue) {
+        let content: JSONValue = ["key": plan.key(of: number), "value": plan.value(of: number)]
         switch result {
         case .success(let place):
-            let members =
-                content + VerifiableEvent.partitionFields(place.partition)
-                + [("offset", .number(place.offset.rawValue))]
-            return ("producer_send_success", members)
+            let position = place.partition.jsonValue.merging(["offset": place.offset.rawValue])
+            return ("producer_send_success", content.merging(position))
         case .failure(let error):
-            let members =
-                [
-                    ("exception", .text(error.javaClass)), ("message", .text(error.description)),
-                    ("topic", .text(plan.topic.text)),
-                ] + content
-            return ("producer_send_error", members)
+            let failure: JSONValue = [
+                "exception": error.javaClass, "message": error.description, "topic": plan.topic,
+            ]
+            return ("producer_send_error", failure.merging(content))
         }
     }
 }

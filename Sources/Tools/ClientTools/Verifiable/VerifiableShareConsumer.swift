@@ -1,6 +1,7 @@
 internal import ClientRuntime
 internal import Model
 internal import Platform
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-verifiable-share-consumer` tool, which consumes in a share group and prints each event as JSON.
@@ -52,7 +53,7 @@ package enum VerifiableShareConsumer: Tool {
                     [.set("share.auto.offset.reset", strategy)])
             }
             host.output.event(
-                "offset_reset_strategy_set", [("offsetResetStrategy", .text(strategy))])
+                "offset_reset_strategy_set", ["offsetResetStrategy": strategy])
         }
         await admin.close()
         InterruptHandler.onSignal {
@@ -210,7 +211,7 @@ struct VerifiableShareConsumerRun {
     }
 
     /// Returns the fields of `records_consumed`: the consumed offsets of each partition.
-    static func consumed(_ records: [ConsumerRecord]) -> [(name: String, value: JSONOutputValue)] {
+    static func consumed(_ records: [ConsumerRecord]) -> JSONValue {
         var offsets: [TopicPartition: [Int64]] = [:]
         for record in records {
             offsets[record.partition, default: []].append(record.offset.rawValue)
@@ -218,22 +219,18 @@ struct VerifiableShareConsumerRun {
         let partitions = offsets.sorted { $0.key < $1.key }.map { partition, offsets in
             partitionOffsetsJSON(partition, offsets.sorted())
         }
-        return [("count", .number(Int64(records.count))), ("partitions", .list(partitions))]
+        return ["count": records.count, "partitions": partitions]
     }
 
     private static func partitionOffsetsJSON(_ partition: TopicPartition, _ offsets: [Int64])
-        -> JSONOutputValue
+        -> JSONValue
     {
-        .object(
-            VerifiableEvent.partitionFields(partition) + [
-                ("count", .number(Int64(offsets.count))),
-                ("offsets", .list(offsets.map { .number($0) })),
-            ])
+        partition.jsonValue.merging(["count": offsets.count, "offsets": offsets])
     }
 
     static func acknowledged(
         _ outcome: AcknowledgementOutcome, countsTypes: Bool
-    ) -> (count: Int64, members: [(name: String, value: JSONOutputValue)]) {
+    ) -> (count: Int64, members: JSONValue) {
         var offsets: [Int64] = []
         var types: [AcknowledgeType: Int64] = [:]
         for range in outcome.ranges {
@@ -241,20 +238,18 @@ struct VerifiableShareConsumerRun {
             offsets += numbers
             types[range.type, default: 0] += Int64(numbers.count)
         }
-        var members: [(name: String, value: JSONOutputValue)] = [
-            ("count", .number(Int64(offsets.count))),
-            ("partitions", .list([partitionOffsetsJSON(outcome.partition, offsets)])),
-            ("success", .flag(outcome.failure == nil)),
+        var members: JSONValue = [
+            "count": offsets.count,
+            "partitions": [partitionOffsetsJSON(outcome.partition, offsets)],
+            "success": outcome.failure == nil,
         ]
         if let failure = outcome.failure {
-            members.append(("error", .text(failure.description)))
+            members = members.merging(["error": failure.description])
         } else if countsTypes {
-            let counts = types.sorted { $0.key.rawValue < $1.key.rawValue }
-            members.append(
-                (
-                    "ackTypeCounts",
-                    .object(counts.map { ("\($0.key)".uppercased(), .number($0.value)) })
-                ))
+            let counts = types.sorted { $0.key.rawValue < $1.key.rawValue }.map {
+                ("\($0)".uppercased(), $1)
+            }
+            members = members.merging(["ackTypeCounts": JSONValue(entries: counts)])
         }
         return (Int64(offsets.count), members)
     }

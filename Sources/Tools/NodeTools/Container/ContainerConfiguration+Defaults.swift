@@ -137,7 +137,7 @@ extension ContainerConfiguration {
         let keys = [
             "offsets.topic.replication.factor", "default.replication.factor", "min.insync.replicas",
         ]
-        return keys.first { Int(properties[$0]?.trimmingWhitespace ?? "") ?? 1 > 1 }
+        return keys.first { Int(properties[$0]?.trimmed ?? "") ?? 1 > 1 }
             .map { "\($0)=\(properties[$0] ?? "")" }
             ?? topics.first { $0.replicationFactor > 1 }
             .map { "the topic \($0.name) in KAFKA_CREATE_TOPICS" }

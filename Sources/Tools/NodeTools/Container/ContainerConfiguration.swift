@@ -100,7 +100,7 @@ struct ContainerConfiguration {
     /// The security protocol of a listener, or nil if the configuration specifies none.
     func securityProtocol(of listener: String) -> SecurityProtocol? {
         let entry = list("listener.security.protocol.map")
-            .map { $0.uppercased().split(separator: ":").map(\.trimmingWhitespace) }
+            .map { $0.uppercased().split(separator: ":").map(\.trimmed) }
             .first { $0.first == listener }
         return SecurityProtocol.allCases.first { $0.name == entry?.last ?? listener }
     }
@@ -134,7 +134,7 @@ struct ContainerConfiguration {
             }
             // The longest listener name that leaves a known key is the intended one.
             let restored = candidates.last {
-                if case .known = Settings.classify($0) { true } else { false }
+                if case .known = SettingTables.classify($0) { true } else { false }
             }
             guard let restored, restored != key, properties[restored] == nil else { continue }
             properties[restored] = properties[key]

@@ -22,12 +22,12 @@ struct ContainerEnvironment {
             else { continue }
             let path = "/etc/kafka/secrets/\(name)"
             self.variables[secret.target] =
-                secret.isRead ? try host.read(path).trimmingWhitespace : path
+                secret.isRead ? try host.read(path).trimmed : path
         }
         for name in Self.bitnami.sorted() {
             guard let path = self["\(name)_FILE"] else { continue }
             self.variables["\(name)_FILE"] = nil
-            self.variables[name] = try host.read(path).trimmingWhitespace
+            self.variables[name] = try host.read(path).trimmed
         }
     }
 
@@ -185,13 +185,4 @@ struct ContainerEnvironment {
         "zookeeper.connect", "process.roles", "listeners", "advertised.listeners", "log.dirs",
         "broker.id", "node.id", "controller.quorum.voters", "advertised.host.name",
     ]
-}
-
-extension StringProtocol {
-    /// The text without leading and trailing whitespace.
-    var trimmingWhitespace: String {
-        var text = String(drop(while: \.isWhitespace))
-        while text.last?.isWhitespace == true { text.removeLast() }
-        return text
-    }
 }

@@ -4,6 +4,7 @@ internal import Configuration
 internal import Model
 internal import Platform
 internal import Ports
+internal import RegistryServer
 internal import TextFormats
 internal import ToolKit
 
@@ -28,7 +29,7 @@ struct StartupTopic: Hashable, Sendable {
         }) where !entry.allSatisfy(\.isWhitespace) {
             guard let topic = StartupTopic(entry) else {
                 throw .failed(
-                    "KAFKA_CREATE_TOPICS has an invalid entry, '\(entry.trimmingWhitespace)'. Write "
+                    "KAFKA_CREATE_TOPICS has an invalid entry, '\(entry.trimmed)'. Write "
                         + "name:partitions:replicas or name:partitions:replicas:cleanup.policy, "
                         + "as in orders:3:1,users:1:1:compact.")
             }
@@ -39,7 +40,7 @@ struct StartupTopic: Hashable, Sendable {
 
     private init?(_ entry: Substring) {
         let fields = entry.split(separator: ":", omittingEmptySubsequences: false)
-            .map(\.trimmingWhitespace)
+            .map(\.trimmed)
         func number<Number: FixedWidthInteger>(at index: Int) -> Number? {
             guard index < fields.count, !fields[index].isEmpty else { return -1 }
             return Number(fields[index]).flatMap { $0 > 0 ? $0 : nil }

@@ -2,6 +2,7 @@ internal import Bytes
 internal import ClientRuntime
 internal import Model
 internal import Ports
+internal import Settings
 internal import ToolKit
 
 /// A startup check that a broker is the only broker of its ZooKeeper ensemble (decision 71).
@@ -34,13 +35,13 @@ struct ZooKeeperSingleBrokerGuard: Hashable, Sendable {
         let chroot = connect.drop { $0 != "/" }.split(separator: "/")
         var servers: [ServerAddress] = []
         for entry in connect.prefix(while: { $0 != "/" }).split(separator: ",") {
-            let address = entry.trimmingWhitespace
+            let address = entry.trimmed
             do {
                 servers.append(try ServerAddress(address + (address.contains(":") ? "" : ":2181")))
             } catch { throw .failed("zookeeper.connect=\(connect) is not a list of host:port.") }
         }
         self.servers = servers
-        path = "/martlet-standalone" + chroot.map { "-\($0.trimmingWhitespace)" }.joined()
+        path = "/martlet-standalone" + chroot.map { "-\($0.trimmed)" }.joined()
         self.brokerID = brokerID
         owner = brokerID.map { "broker \($0)" } ?? "the broker on \(hostName)"
     }

@@ -1,6 +1,7 @@
 internal import ClientRuntime
 internal import Diagnostics
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `martlet explain` tool, which prints why a topic, a partition or a group is unavailable, lagging or rebalancing.
@@ -73,15 +74,13 @@ package enum ExplainCommand: Tool {
     }
 
     private static func json(_ explanation: Explanation, kind: String, name: String)
-        -> JSONOutputValue
+        -> JSONValue
     {
-        .object([
-            ("kind", .text(kind)), ("name", .text(name)),
-            ("state", .text(explanation.state.rawValue)),
-            ("summary", .text(explanation.summary)),
-            ("findings", .list(explanation.findings.map(\.json))),
-            ("observations", .list(explanation.observations.map { .text($0) })),
-            ("unavailableEvidence", .list(explanation.unavailableEvidence.map { .text($0) })),
-        ])
+        [
+            "kind": kind, "name": name, "state": explanation.state.rawValue,
+            "summary": explanation.summary,
+            "findings": explanation.findings.map(\.json), "observations": explanation.observations,
+            "unavailableEvidence": explanation.unavailableEvidence,
+        ]
     }
 }

@@ -2,6 +2,7 @@ internal import ClientRuntime
 internal import Diagnostics
 internal import Model
 internal import Platform
+internal import TextFormats
 package import ToolKit
 
 /// `martlet migrate`, which supports replacing the nodes of an Apache Kafka cluster in place. It changes nothing.

@@ -79,7 +79,7 @@ extension MigrationChecks {
             )
         }
         let setting: Setting
-        switch Settings.classify(name) {
+        switch SettingTables.classify(name) {
         case .passedThrough: return nil
         case .unknown(let hint):
             return HealthFinding(
@@ -101,7 +101,7 @@ extension MigrationChecks {
                 evidence: evidence,
                 remedy: "it must be \(error.allowed)")
         }
-        return Settings.reasonForNoEffect(setting.name).map { reason in
+        return SettingTables.reasonForNoEffect(setting.name).map { reason in
             HealthFinding(
                 .note, "ignored-setting", "\(name) has no effect, because \(reason).",
                 evidence: evidence, remedy: "none is needed; keep the setting for a rollback")
@@ -110,7 +110,7 @@ extension MigrationChecks {
 
     private static func isCustomProvider(_ className: String) -> Bool {
         !ConfigProvider.ProviderType.allCases.contains {
-            "org.apache.kafka.common.config.provider.\($0.rawValue)" == className.trimmingWhitespace
+            "org.apache.kafka.common.config.provider.\($0.rawValue)" == className.trimmed
         }
     }
 

@@ -1,6 +1,7 @@
 internal import ClientRuntime
 internal import Diagnostics
 internal import Model
+internal import TextFormats
 internal import ToolKit
 
 /// The result of `martlet migrate status`: each node's implementation, and whether the node can be stopped.
@@ -107,26 +108,22 @@ struct MigrationStatus: Sendable {
         return lines + reasons(for: id) + [conclusion]
     }
 
-    func json(for id: BrokerID?) -> JSONOutputValue {
-        .object([
-            ("clusterId", .text(clusterID)), ("isSafeToStop", .flag(verdict(for: id) == .safe)),
-            ("nodes", .list(nodes.map(Self.json))),
-        ])
+    func json(for id: BrokerID?) -> JSONValue {
+        [
+            "clusterId": clusterID, "isSafeToStop": verdict(for: id) == .safe,
+            "nodes": nodes.map(Self.json),
+        ]
     }
 
-    private static func json(_ node: Node) -> JSONOutputValue {
-        let obstacles: [JSONOutputValue] = node.obstacles.map {
-            .object([
-                ("check", .text($0.check)), ("reason", .text($0.reason)),
-                ("isPermanent", .flag($0.isPermanent)),
-            ])
+    private static func json(_ node: Node) -> JSONValue {
+        let obstacles: [JSONValue] = node.obstacles.map {
+            ["check": $0.check, "reason": $0.reason, "isPermanent": $0.isPermanent]
         }
-        return .object([
-            ("id", .number(Int64(node.id.rawValue))),
-            ("roles", .list(node.roles.map { .text($0) })),
-            ("isActiveController", .flag(node.isActiveController)),
-            ("implementation", .text(node.implementation.name)),
-            ("isSafeToStop", .flag(node.obstacles.isEmpty)), ("obstacles", .list(obstacles)),
-        ])
+        return [
+            "id": node.id.rawValue, "roles": node.roles,
+            "isActiveController": node.isActiveController,
+            "implementation": node.implementation.name, "isSafeToStop": node.obstacles.isEmpty,
+            "obstacles": obstacles,
+        ]
     }
 }

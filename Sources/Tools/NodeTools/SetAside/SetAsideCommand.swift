@@ -4,6 +4,7 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import StorageTools
+internal import TextFormats
 package import ToolKit
 
 /// `martlet set-aside`, which lists, exports, restores and discards the records that a node has set aside. It reads the
@@ -79,7 +80,7 @@ package enum SetAsideCommand: Tool {
         throws(ToolFailure)
     {
         var rows = [["ID", "PARTITION", "OFFSETS", "BYTES", "IMPACT", "EXPIRES"]]
-        var documents: [JSONOutputValue] = []
+        var documents: [JSONValue] = []
         for (store, stored) in node.entries {
             let entry = stored.entry
             let bytes: Int64

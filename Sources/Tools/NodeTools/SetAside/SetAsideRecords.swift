@@ -4,6 +4,7 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import Records
+internal import TextFormats
 internal import ToolKit
 
 /// An iterator over the records of a set-aside entry that a `read_committed` consumer would receive.
@@ -92,8 +93,8 @@ struct SetAsideRecords {
     }
 
     /// Returns a record as a line of the export.
-    static func json(of record: Record, in entry: SetAsideEntry) -> JSONOutputValue {
-        let headers = record.headers.map { header -> JSONOutputValue in
+    static func json(of record: Record, in entry: SetAsideEntry) -> JSONValue {
+        let headers = record.headers.map { header -> JSONValue in
             ["key": json(of: header.key), "value": json(of: header.value)]
         }
         return [
@@ -106,9 +107,9 @@ struct SetAsideRecords {
     }
 
     /// Returns the bytes as a string if they are valid UTF-8, and as an object with the member `base64` otherwise.
-    private static func json(of bytes: SharedBytes?) -> JSONOutputValue {
-        guard let bytes else { return .text(nil) }
-        if let text = bytes.utf8 { return .text(text) }
+    private static func json(of bytes: SharedBytes?) -> JSONValue {
+        guard let bytes else { return .null }
+        if let text = bytes.utf8 { return .string(text) }
         return ["base64": bytes.base64]
     }
 }

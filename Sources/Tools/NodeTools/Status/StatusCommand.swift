@@ -3,6 +3,7 @@ internal import ClientRuntime
 internal import Diagnostics
 internal import Model
 internal import Platform
+internal import TextFormats
 package import ToolKit
 
 /// `martlet status`: the nodes, the quorum, under-replicated partitions and lagging groups on one screen.
@@ -61,9 +62,7 @@ package enum StatusCommand: Tool {
         let outcome = await probe.confirmedResult()
         if case .unreachable(let failures) = outcome {
             let finding = ClusterChecks.noResponseFinding(failures)
-            let json = JSONOutputValue.object([
-                ("health", .text("unreachable")), ("problems", .list([finding.json])),
-            ])
+            let json: JSONValue = ["health": "unreachable", "problems": [finding.json]]
             return isJSON ? [json.rendered] : finding.lines
         }
         let report = await report(on: try outcome.get(), probe)

@@ -1,6 +1,7 @@
 internal import ClientRuntime
 internal import Diagnostics
 internal import Model
+internal import TextFormats
 internal import ToolKit
 
 extension StatusReport {
@@ -105,7 +106,7 @@ extension StatusReport {
     // MARK: JSON
 
     /// The cluster status report as a JSON object.
-    var json: JSONOutputValue {
+    var json: JSONValue {
         [
             "clusterId": snapshot.cluster.clusterID, "health": health.rawValue,
             "quorum": quorumJSON, "metadataAgeMs": snapshot.metadataAge?.inMilliseconds,
@@ -117,7 +118,7 @@ extension StatusReport {
         ]
     }
 
-    private var quorumJSON: JSONOutputValue {
+    private var quorumJSON: JSONValue {
         let state = snapshot.isQuorumLost ? "no-leader" : quorum == nil ? "unknown" : "available"
         let absent: [BrokerID]? = quorum == nil ? nil : snapshot.inactiveVoters
         return [
@@ -127,7 +128,7 @@ extension StatusReport {
         ]
     }
 
-    private static func json(of node: Node) -> JSONOutputValue {
+    private static func json(of node: Node) -> JSONValue {
         [
             "id": node.id, "address": node.address, "state": node.state,
             "quorumRole": node.quorumRole, "leaders": node.leaders, "replicas": node.replicas,
@@ -135,7 +136,7 @@ extension StatusReport {
         ]
     }
 
-    private static func json(of entry: Partition) -> JSONOutputValue {
+    private static func json(of entry: Partition) -> JSONValue {
         let partition = entry.description
         return [
             "topic": entry.topic, "partition": partition.partition, "state": entry.state.rawValue,
@@ -144,7 +145,7 @@ extension StatusReport {
         ]
     }
 
-    private static func json(of group: GroupLags.Group) -> JSONOutputValue {
+    private static func json(of group: GroupLags.Group) -> JSONValue {
         [
             "group": group.id, "state": group.state, "lag": group.lag,
             "partitionsWithUnknownLag": group.unknownPartitions,

@@ -3,6 +3,7 @@ internal import LogStorage
 internal import Model
 internal import Platform
 internal import Ports
+internal import TextFormats
 internal import ToolKit
 
 extension StorageTool {
@@ -58,7 +59,7 @@ extension StorageTool {
     }
 
     /// A log directory as `--json` prints it. `properties` is nil if `meta.properties` is missing or unreadable.
-    private static func json(_ path: String, _ properties: MetaProperties?) -> JSONOutputValue {
+    private static func json(_ path: String, _ properties: MetaProperties?) -> JSONValue {
         [
             "path": path, "clusterId": properties?.clusterID, "nodeId": properties?.nodeID,
             "directoryId": properties?.directoryID, "version": properties?.version,

@@ -6,6 +6,7 @@ internal import Model
 internal import Networking
 internal import Platform
 internal import Ports
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-storage` tool, which formats and describes the log directories in a node's `server.properties` (Kafka's

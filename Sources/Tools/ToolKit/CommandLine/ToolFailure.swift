@@ -1,5 +1,6 @@
 package import ClientRuntime
 package import ClientSetup
+package import Settings
 
 /// An error that makes a tool exit with a non-zero exit code.
 package enum ToolFailure: Error, Sendable {
@@ -12,6 +13,7 @@ package enum ToolFailure: Error, Sendable {
 
     package init(_ error: ClientError) { self = .failed(error.description) }
     package init(_ error: ClientSetupError) { self = .failed(error.description) }
+    package init(_ error: ConfigError) { self = .failed(error.description) }
 }
 
 /// Runs `body` and converts a `ClientError` into a `ToolFailure` whose message starts with `prefix`.

@@ -1,4 +1,5 @@
 internal import Metadata
+package import TextFormats
 
 /// The parsing and printing of feature levels, which the `storage` and `features` tools share.
 package enum FeatureLevels {
@@ -48,7 +49,7 @@ package enum FeatureLevels {
                 + levels.dropFirst().map { label($0.name, $0.level) }
         }
         let features = levels.map { json(feature: $0.name, level: $0.level) }
-        let document: JSONOutputValue = ["features": features]
+        let document: JSONValue = ["features": features]
         return [document.rendered]
     }
 
@@ -56,7 +57,7 @@ package enum FeatureLevels {
         let wanted = arguments.values("feature")
         guard !wanted.isEmpty else { throw .usage("argument --feature/-f is required") }
         var lines: [String] = []
-        var features: [JSONOutputValue] = []
+        var features: [JSONValue] = []
         for text in wanted {
             let (name, level) = try feature(text)
             guard BootstrapRecords.finalizable.contains(where: { $0.name == name }) else {
@@ -77,17 +78,17 @@ package enum FeatureLevels {
                 lines += needed.map { "    \(label($0.feature, $0.level))" }
             }
         }
-        let document: JSONOutputValue = ["features": features]
+        let document: JSONValue = ["features": features]
         return arguments.isJSON ? [document.rendered] : lines
     }
 
     /// A feature level as `--json` prints it. Only known levels of `metadata.version` have a release name.
-    package static func json(feature: String, level: Int16) -> JSONOutputValue {
+    package static func json(feature: String, level: Int16) -> JSONValue {
         let release = MetadataVersionName.text(level)
         let isNamed = feature == FeatureName.metadataVersion && release != String(level)
         return [
             "name": feature, "level": level,
-            "release": JSONOutputValue.text(isNamed ? release : nil),
+            "release": isNamed ? release : String?.none,
         ]
     }
 

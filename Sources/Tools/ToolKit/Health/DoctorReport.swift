@@ -1,11 +1,12 @@
 package import Diagnostics
+package import TextFormats
 
 extension HealthFinding {
-    package var json: JSONOutputValue {
-        .object([
-            ("severity", .text(severity.rawValue)), ("check", .text(check)),
-            ("what", .text(problem)), ("evidence", .text(evidence)), ("remedy", .text(remedy)),
-        ])
+    package var json: JSONValue {
+        [
+            "severity": severity.rawValue, "check": check, "what": problem, "evidence": evidence,
+            "remedy": remedy,
+        ]
     }
 }
 
@@ -70,12 +71,9 @@ package struct DoctorReport: Sendable {
 
     /// The report as a single line of JSON.
     package var json: String {
-        let age = metadataAgeMs.map { [("metadataAgeMs", JSONOutputValue.number($0))] } ?? []
-        return JSONOutputValue.object(
-            [
-                ("examined", .object(examined.map { ($0.name, .number(Int64($0.count))) })),
-                ("findings", .list(sorted.map(\.json))),
-            ] + age
-        ).rendered
+        JSONValue(fields: [
+            "examined": JSONValue(entries: examined.map { ($0.name, $0.count) }),
+            "findings": .array(sorted.map(\.json)), "metadataAgeMs": metadataAgeMs?.jsonValue,
+        ]).rendered
     }
 }

@@ -39,14 +39,15 @@ extension ConnectCommand {
         for file in files {
             do throws(ToolFailure) {
                 let result = try await apply(file)
-                results.append(JSONValue(["name": .string(file.name), "result": .string(result)]))
+                results.append(
+                    JSONValue(fields: ["name": .string(file.name), "result": .string(result)]))
                 if !arguments.isJSON { host.output.line("\(file.name): \(result)") }
             } catch {
                 guard case .failed(let message) = error else { throw error }
                 host.output.error("\(file.name): \(message)")
             }
         }
-        if !results.isEmpty { print(JSONValue(["connectors": .array(results)]), or: []) }
+        if !results.isEmpty { print(JSONValue(fields: ["connectors": .array(results)]), or: []) }
         return results.count == files.count ? ExitCode.success : ExitCode.failure
     }
 
@@ -63,7 +64,7 @@ extension ConnectCommand {
             throw .failed("The configuration is invalid." + errors.joined())
         }
         guard current != nil else {
-            let request = JSONValue([
+            let request = JSONValue(fields: [
                 "name": .string(file.name), "config": settings, "initial_state": file.initialState,
             ])
             try await worker.send("POST", ["connectors"], body: request)
@@ -103,7 +104,7 @@ extension ConnectCommand {
         if let sample,
             !report.errors.contains(where: { prefixes.contains(where: $0.setting.hasPrefix) })
         {
-            let request = JSONValue(["config": settings, "record": sample])
+            let request = JSONValue(fields: ["config": settings, "record": sample])
             report.steps =
                 try await worker.send("POST", ["dry-run"], body: request)["steps"]?.array ?? []
         }
@@ -134,12 +135,12 @@ extension ConnectCommand {
             throw .failed("Topic \(topic) has no recent record with a value. Use --record.")
         }
         let headers = newest.headers.map {
-            JSONValue([
+            JSONValue(fields: [
                 "key": .string(String(decoding: $0.key.array, as: UTF8.self)),
                 "value": .nullable($0.value?.base64),
             ])
         }
-        return JSONValue([
+        return JSONValue(fields: [
             "topic": .string(topic.text), "partition": .integer(newest.partition.partition),
             "offset": .integer(newest.offset.rawValue),
             "timestamp": .integer(newest.timestamp.rawValue),

@@ -122,7 +122,7 @@ package struct ConnectCommand: Tool {
         let statuses = members.sorted { $0.name < $1.name }.compactMap { $0.value["status"] }.map(
             ConnectorStatus.init)
         print(
-            JSONValue(["connectors": .array(statuses.map(\.json))]),
+            JSONValue(fields: ["connectors": .array(statuses.map(\.json))]),
             or: ConnectorStatus.overview(statuses))
     }
 
@@ -165,7 +165,7 @@ package struct ConnectCommand: Tool {
         }
         let sorted = rows.sorted { $0.lexicographicallyPrecedes($1) }
         print(
-            JSONValue(["plugins": plugins]),
+            JSONValue(fields: ["plugins": plugins]),
             or: TextTable.aligned([["TYPE", "CLASS", "VERSION"]] + sorted))
     }
 
@@ -173,7 +173,7 @@ package struct ConnectCommand: Tool {
         let entries =
             try await worker.send("GET", ["connector-plugins", name, "config"]).array ?? []
         let settings = entries.map { entry in
-            JSONValue([
+            JSONValue(fields: [
                 "name": entry["name"], "type": entry["type"], "isRequired": entry["required"],
                 "defaultValue": entry["default_value"] ?? .null,
                 "documentation": entry["documentation"],
@@ -187,7 +187,7 @@ package struct ConnectCommand: Tool {
                 "\(entry["name"]?.string ?? "") (\(entry["type"]?.string?.lowercased() ?? "")\(note ?? ""))\n"
                 + "    \(entry["documentation"]?.string ?? "")"
         }
-        print(JSONValue(["settings": .array(settings)]), or: lines)
+        print(JSONValue(fields: ["settings": .array(settings)]), or: lines)
     }
 
     private func replay(_ name: String) async throws(ToolFailure) -> Int32 {
@@ -203,7 +203,7 @@ package struct ConnectCommand: Tool {
         }
         let replay = try DeadLetterReplay(connector: name, topic: topic, arguments, on: host)
         let totals = try await replay.run()
-        let document = JSONValue([
+        let document = JSONValue(fields: [
             "replayed": .integer(totals.replayed), "skipped": .integer(totals.skipped),
             "isComplete": .bool(totals.isComplete),
         ])

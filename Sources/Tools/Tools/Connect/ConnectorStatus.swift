@@ -18,19 +18,19 @@ struct ConnectorStatus {
         func member(_ job: JSONValue, _ name: String) -> JSONValue { job[name] ?? .null }
         let tasks = tasks.map { task in
             let progress = task["progress"].map {
-                JSONValue([
+                JSONValue(fields: [
                     "activity": member($0, "activity"), "completed": member($0, "completed"),
                     "total": member($0, "total"),
                 ])
             }
-            return JSONValue([
+            return JSONValue(fields: [
                 "id": member(task, "id"), "state": member(task, "state"),
                 "workerId": member(task, "worker_id"),
                 "trace": member(task, "trace"), "retrying": member(task, "retrying"),
                 "progress": progress ?? .null, "warnings": task["warnings"] ?? .array([]),
             ])
         }
-        return JSONValue([
+        return JSONValue(fields: [
             "name": .string(name), "type": .string(type), "state": member(connector, "state"),
             "workerId": member(connector, "worker_id"), "trace": member(connector, "trace"),
             "tasks": .array(tasks),

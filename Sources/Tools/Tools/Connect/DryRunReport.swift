@@ -21,7 +21,7 @@ struct DryRunReport {
         let known = values.compactMap { $0["name"]?.string }
         let unset = known.filter { settings[$0] == nil }
         warnings = Set(settings.keys).subtracting(known).sorted().compactMap { name in
-            unset.first { EditDistance.levenshtein.between(name, $0, limit: 2) != nil }
+            EditDistance.levenshtein.nearest(to: name, among: unset, limit: 2)
                 .map { "The setting \(name) is unknown. Did you mean \($0)?" }
         }
     }
@@ -30,9 +30,9 @@ struct DryRunReport {
 
     var json: JSONValue {
         let errors = errors.map {
-            JSONValue(["setting": .string($0.setting), "message": .string($0.message)])
+            JSONValue(fields: ["setting": .string($0.setting), "message": .string($0.message)])
         }
-        return JSONValue([
+        return JSONValue(fields: [
             "errors": .array(errors), "warnings": .array(warnings.map(JSONValue.string)),
             "steps": .array(steps),
         ])

@@ -53,10 +53,10 @@ struct SnapshotRequest: Equatable {
 
     var stored: JSONValue {
         let next = cursor.map { [$0.table.schema, $0.table.table] + $0.key } ?? []
-        return .object([
+        return JSONValue(fields: [
             "kind": .string(kind.rawValue), "signal": signal,
             "stopped": .array(stopped.map(JSONValue.string)),
-            "paused": .bool(isPaused), "rows": .number(JSONNumber(rows)),
+            "paused": .bool(isPaused), "rows": .integer(rows),
             "next": .array(next.map(JSONValue.string)),
             "next_columns": .array((cursor?.keyColumns ?? []).map(JSONValue.string)),
         ])
@@ -74,10 +74,12 @@ struct SnapshotRequest: Equatable {
                 )
             }
         }
-        let signal = JSONValue.object([
+        let signal = JSONValue(fields: [
             "data-collections": .array(entries.map(\.pattern)),
             "additional-conditions": .array(
-                entries.map { .object(["data-collection": $0.pattern, "filter": $0.filter]) }),
+                entries.map {
+                    JSONValue(fields: ["data-collection": $0.pattern, "filter": $0.filter])
+                }),
         ])
         return entries.isEmpty ? [] : [SnapshotRequest(.incremental, signal: signal)]
     }
@@ -157,12 +159,6 @@ extension [SnapshotRequest] {
         case "log", "snapshot-window-open", "snapshot-window-close": break
         default: throw InvalidValue("The signal's type '\(type.prefix(100))' is unknown.")
         }
-    }
-}
-
-extension JSONValue {
-    fileprivate static func object(_ members: KeyValuePairs<String, JSONValue>) -> JSONValue {
-        .object(members.map { Member(name: $0.key, value: $0.value) })
     }
 }
 

@@ -24,7 +24,9 @@ public struct RequestError: Error, Hashable, Sendable, CustomStringConvertible {
 
     /// The error in the format of Kafka Connect's REST API.
     public var response: HTTPResponse {
-        let body = JSONValue(["error_code": .integer(status), "message": .string(description)])
+        let body = JSONValue(fields: [
+            "error_code": .integer(status), "message": .string(description),
+        ])
         return HTTPResponse(status: status, text: body.text(), contentType: "application/json")
     }
 }

@@ -10,7 +10,7 @@ extension [JSONValue.Member] {
     mutating func add(_ name: String, text: String?) { add(name, text.map(JSONValue.string)) }
 
     mutating func add(_ name: String, integer: (some BinaryInteger)?) {
-        add(name, integer.map { .number(JSONNumber($0)) })
+        add(name, integer.map { .integer($0) })
     }
 
     /// Appends the member `connect.parameters`, unless the list of parameters is empty.

@@ -12,7 +12,7 @@ struct ExampleSearch {
     /// The maximum number of a subschema's `examples` that are tried.
     private static let examplesMax = 20
     private static let generic: [JSONValue] = [
-        .string("example"), .number(JSONNumber(1)), .bool(true), .null, .array([]), .object([]),
+        .string("example"), .integer(1), .bool(true), .null, .array([]), .object([]),
     ]
 
     private let schemas: SchemaPair

@@ -38,7 +38,7 @@ struct ProtobufSample {
         case .enumeration: .string(types.enumeration(of: field)?.constants.last?.name ?? "")
         case .int32, .int64, .uint32, .uint64, .sint32, .sint64, .fixed32, .fixed64, .sfixed32,
             .sfixed64, .float, .double:
-            .number(JSONNumber(7))
+            .integer(7)
         case .message, .group:
             types.message(of: field).map { nested($0, depth: depth + 1) } ?? .null
         }

@@ -1,11 +1,13 @@
+internal import Bytes
+
 /// An encoded message of descriptor.proto, with access to its fields by number.
 struct DescriptorProto {
-    private var fields: [Int32: [WireValue]] = [:]
+    private var fields: [Int32: [ProtobufWireValue]] = [:]
 
     /// Creates a message without fields if `bytes` is malformed. Only a client's descriptor can be malformed, and
     /// libprotobuf reports that when it links the descriptor.
     init(_ bytes: ArraySlice<UInt8>) {
-        var reader = ProtobufReader(bytes)
+        var reader = ProtobufWireReader(bytes)
         do {
             while let (number, value) = try reader.field() {
                 fields[number, default: []].append(value)

@@ -91,7 +91,7 @@ private struct AggregateParser {
             return .string(bytes)
         }
         guard let first = token() else { return .string([]) }
-        guard depth < ProtobufReader.depthMax else { return .token(first) }
+        guard depth < ProtobufWireReader.depthMax else { return .token(first) }
         switch first {
         case "{", "<": return .message(fields())
         case "-": return .token("-" + (token() ?? ""))

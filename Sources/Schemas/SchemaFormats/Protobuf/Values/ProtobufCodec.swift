@@ -23,9 +23,9 @@ struct WorkBudget {
     }
 
     static func checkDepth(_ depth: Int) throws(PayloadError) {
-        guard depth <= ProtobufReader.depthMax else {
+        guard depth <= ProtobufWireReader.depthMax else {
             throw PayloadError(
-                "Messages are nested more than \(ProtobufReader.depthMax) levels deep.")
+                "Messages are nested more than \(ProtobufWireReader.depthMax) levels deep.")
         }
     }
 }
@@ -56,8 +56,8 @@ struct ProtobufCodec {
         as message: ProtobufMessage, depth: Int
     ) throws(PayloadError) {
         try WorkBudget.checkDepth(depth)
-        var reader = ProtobufReader(bytes)
-        while let (number, wire) = try reader.field() {
+        var reader = ProtobufWireReader(bytes)
+        while let (number, wire) = try reader.read({ try $0.field() }) {
             guard let field = message.field(number: number) else { continue }
             // Removing the value first keeps its storage uniquely referenced.
             var current = fields.removeValue(forKey: number)
@@ -82,21 +82,21 @@ struct ProtobufCodec {
     }
 
     private mutating func elements(
-        _ wire: WireValue, of field: ProtobufField, depth: Int
+        _ wire: ProtobufWireValue, of field: ProtobufField, depth: Int
     ) throws(PayloadError) -> [ProtobufValue] {
         guard field.kind.isPackable, case .bytes(let packed) = wire else {
             return try value(wire, of: field, mergingInto: [:], depth: depth).map { [$0] } ?? []
         }
-        var reader = ProtobufReader(packed)
+        var reader = ProtobufWireReader(packed)
         var elements: [ProtobufValue] = []
         while !reader.rest.isEmpty {
-            let element: WireValue =
+            let element: ProtobufWireValue =
                 if [.float, .fixed32, .sfixed32].contains(field.kind) {
-                    .fixed32(UInt32(try reader.fixed(size: 4)))
+                    .fixed32(UInt32(try reader.read { try $0.fixed(size: 4) }))
                 } else if [.double, .fixed64, .sfixed64].contains(field.kind) {
-                    .fixed64(try reader.fixed(size: 8))
+                    .fixed64(try reader.read { try $0.fixed(size: 8) })
                 } else {
-                    .varint(try reader.varint())
+                    .varint(try reader.read { try $0.varint() })
                 }
             if let value = ProtobufValue(number: element, as: field.kind) { elements.append(value) }
         }
@@ -104,7 +104,8 @@ struct ProtobufCodec {
     }
 
     private mutating func value(
-        _ wire: WireValue, of field: ProtobufField, mergingInto current: ProtobufValue.Fields,
+        _ wire: ProtobufWireValue, of field: ProtobufField,
+        mergingInto current: ProtobufValue.Fields,
         depth: Int
     ) throws(PayloadError) -> ProtobufValue? {
         switch (field.kind, wire) {
@@ -138,7 +139,7 @@ struct ProtobufCodec {
     ) throws(PayloadError) -> [UInt8] {
         try WorkBudget.checkDepth(depth)
         try Self.checkRequired(fields, in: message)
-        var writer = ProtobufWriter()
+        var writer = ProtobufWireWriter()
         var usedOneofs: Set<Int> = []
         for (number, value) in fields.sorted(by: { $0.key < $1.key }) {
             guard let field = message.field(number: number) else {
@@ -148,12 +149,12 @@ struct ProtobufCodec {
                 throw PayloadError(
                     "Several fields of the oneof \(message.oneofs[oneof].name) have a value.")
             }
-            var wires: [WireValue] = []
+            var wires: [ProtobufWireValue] = []
             for element in field.label == .repeated ? value.elements : [value] {
                 wires.append(try wireValue(element, of: field, depth: depth))
             }
             if field.label == .repeated, field.isPacked, !wires.isEmpty {
-                var packed = ProtobufWriter()
+                var packed = ProtobufWireWriter()
                 for wire in wires { packed.untagged(wire) }
                 wires = [.bytes(packed.bytes[...])]
             }
@@ -164,7 +165,7 @@ struct ProtobufCodec {
     }
 
     private func wireValue(_ value: ProtobufValue, of field: ProtobufField, depth: Int)
-        throws(PayloadError) -> WireValue
+        throws(PayloadError) -> ProtobufWireValue
     {
         if case .message(let fields) = value, let type = types.message(of: field) {
             let bytes = try encode(fields, as: type, depth: depth + 1)[...]
@@ -178,12 +179,19 @@ struct ProtobufCodec {
     }
 }
 
-extension WireValue {
+extension ProtobufWireValue {
     fileprivate var isZero: Bool {
         switch self {
         case .varint(let bits), .fixed64(let bits): bits == 0
         case .fixed32(let bits): bits == 0
         case .bytes(let bytes), .group(let bytes): bytes.isEmpty
         }
+    }
+}
+
+extension ProtobufWireReader {
+    /// Runs one of the reader's methods, and reports its failure as an error of the payload.
+    mutating func read<Value>(_ body: (inout Self) throws -> Value) throws(PayloadError) -> Value {
+        do { return try body(&self) } catch { throw PayloadError("\(error)") }
     }
 }

@@ -81,8 +81,8 @@ struct ProtobufJSONPrinter {
                 try codec.budget.spend(name.utf8.count)
                 return .string(name)
             }
-            return is64Bit ? .string("\(number)") : .number(JSONNumber(number))
-        case .uint(let number): return is64Bit ? .string("\(number)") : .number(JSONNumber(number))
+            return is64Bit ? .string("\(number)") : .integer(number)
+        case .uint(let number): return is64Bit ? .string("\(number)") : .integer(number)
         case .float(let number): return Self.json(Double(number), text: "\(number)")
         case .double(let number): return Self.json(number, text: "\(number)")
         case .string(let text): return .string(text)

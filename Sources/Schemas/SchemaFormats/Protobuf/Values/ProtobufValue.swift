@@ -1,3 +1,5 @@
+internal import Bytes
+
 /// The value of a field, for a program that learns the schema at run time.
 public enum ProtobufValue: Hashable, Sendable {
     /// The fields of a message that have a value, by field number.
@@ -39,7 +41,7 @@ public enum ProtobufValue: Hashable, Sendable {
     }
 
     /// Decodes a number. Returns nil if a field of this kind has another wire type.
-    init?(number wire: WireValue, as kind: ProtobufField.Kind) {
+    init?(number wire: ProtobufWireValue, as kind: ProtobufField.Kind) {
         switch (kind, wire) {
         case (.bool, .varint(let bits)): self = .bool(bits != 0)
         case (.int32, .varint(let bits)), (.enumeration, .varint(let bits)):
@@ -59,7 +61,7 @@ public enum ProtobufValue: Hashable, Sendable {
     }
 
     /// Encodes a scalar. Returns nil if the value has another type or is out of range.
-    func wireValue(as kind: ProtobufField.Kind) -> WireValue? {
+    func wireValue(as kind: ProtobufField.Kind) -> ProtobufWireValue? {
         switch (kind, self) {
         case (.bool, .bool(let value)): .varint(value ? 1 : 0)
         case (.int32, .int(let value)), (.enumeration, .int(let value)):

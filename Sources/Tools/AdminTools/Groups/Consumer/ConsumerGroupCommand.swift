@@ -1,6 +1,7 @@
 internal import ClientRuntime
 internal import Model
 internal import Patterns
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-consumer-groups` tool, which lists, describes and deletes consumer groups and resets their offsets

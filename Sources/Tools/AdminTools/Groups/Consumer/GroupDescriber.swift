@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 internal import ToolKit
 
 /// The `--describe` action of `kafka-consumer-groups`.
@@ -10,7 +11,7 @@ struct GroupDescriber {
 
     func run(_ admin: Admin, _ host: ToolContext) async throws(ToolFailure) -> Int32 {
         var allSucceeded = true
-        var groups: [JSONOutputValue] = []
+        var groups: [JSONValue] = []
         for id in try await GroupKind.consumer.selectedGroups(arguments, admin).sorted() {
             do {
                 let group = try await admin.describeGroup(id, history: arguments.has("history"))
@@ -41,7 +42,7 @@ struct GroupDescriber {
     /// depending on the flags.
     private func json(
         _ group: GroupDescription, _ admin: Admin
-    ) async throws(ToolFailure) -> JSONOutputValue {
+    ) async throws(ToolFailure) -> JSONValue {
         let summary = GroupJSON.consumerGroup(group)
         if arguments.has("members") { return summary.merging(["members": group.members]) }
         if arguments.has("history") { return summary.merging(["history": group.history]) }

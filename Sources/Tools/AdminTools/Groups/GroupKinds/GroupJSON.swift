@@ -1,32 +1,33 @@
-internal import ClientRuntime
+public import ClientRuntime
 internal import Model
-package import ToolKit
+public import TextFormats
+internal import ToolKit
 
 /// The `--json` output of the tools for consumer groups, share groups and streams groups.
 enum GroupJSON {
     /// Returns the JSON fields that every `--describe` output of a consumer group contains.
-    static func consumerGroup(_ group: GroupDescription) -> JSONOutputValue {
+    static func consumerGroup(_ group: GroupDescription) -> JSONValue {
         summary(group, type: group.isClassic ? "Classic" : "Consumer")
     }
 
     /// Returns the JSON fields that every `--describe` output of a share group contains.
-    static func shareGroup(_ group: GroupDescription) -> JSONOutputValue {
+    static func shareGroup(_ group: GroupDescription) -> JSONValue {
         summary(group, type: "Share")
     }
 
     /// Returns the JSON fields that every `--describe` output of a streams group contains.
-    static func streamsGroup(_ group: StreamsGroupDescription) -> JSONOutputValue {
+    static func streamsGroup(_ group: StreamsGroupDescription) -> JSONValue {
         [
             "groupId": group.id, "type": "Streams", "state": group.state,
             "coordinator": group.coordinator, "groupEpoch": group.epoch,
             "targetAssignmentEpoch": group.targetEpoch,
-            "topologyEpoch": JSONOutputValue.nonNegative(group.topologyEpoch),
+            "topologyEpoch": JSONValue.nonNegative(group.topologyEpoch),
             "memberCount": group.members.count,
         ]
     }
 
     /// Returns the start offsets of a share group as JSON, sorted by partition.
-    static func shareOffsets(_ offsets: [TopicPartition: ShareOffset]) -> [JSONOutputValue] {
+    static func shareOffsets(_ offsets: [TopicPartition: ShareOffset]) -> [JSONValue] {
         offsets.sorted { $0.key < $1.key }.map { partition, offset in
             partition.jsonValue.merging([
                 "leaderEpoch": offset.leaderEpoch, "startOffset": offset.start, "lag": offset.lag,
@@ -34,10 +35,10 @@ enum GroupJSON {
         }
     }
 
-    private static func summary(_ group: GroupDescription, type: String) -> JSONOutputValue {
+    private static func summary(_ group: GroupDescription, type: String) -> JSONValue {
         [
             "groupId": group.id, "type": type, "state": group.state,
-            "coordinator": group.coordinator, "assignor": JSONOutputValue.nonEmpty(group.assignor),
+            "coordinator": group.coordinator, "assignor": JSONValue.nonEmpty(group.assignor),
             "groupEpoch": group.epoch, "targetAssignmentEpoch": group.targetEpoch,
             "memberCount": group.members.count,
         ]
@@ -45,17 +46,17 @@ enum GroupJSON {
 }
 
 extension GroupListing: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         [
-            "groupId": id, "type": JSONOutputValue.nonEmpty(type),
-            "state": JSONOutputValue.nonEmpty(state),
-            "protocolType": JSONOutputValue.nonEmpty(protocolType.text),
+            "groupId": id, "type": JSONValue.nonEmpty(type),
+            "state": JSONValue.nonEmpty(state),
+            "protocolType": JSONValue.nonEmpty(protocolType.text),
         ]
     }
 }
 
 extension GroupDescription.Member: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         [
             "memberId": id, "groupInstanceId": instanceID, "clientId": clientID, "host": host,
             "memberEpoch": epoch, "isUpgraded": isUpgraded, "assignment": assignment,
@@ -65,34 +66,34 @@ extension GroupDescription.Member: JSONConvertible {
 }
 
 extension GroupReport.OffsetRow: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    var jsonValue: JSONValue {
         let isAssigned = consumerID != GroupReport.missing
         return [
             "topic": partition?.topic, "partition": partition?.partition,
             "leaderEpoch": committed?.leaderEpoch, "currentOffset": committed?.offset,
             "logEndOffset": logEndOffset, "lag": lag, "lagSeconds": lagTime,
-            "memberId": JSONOutputValue.text(isAssigned ? consumerID : nil),
-            "clientId": JSONOutputValue.text(isAssigned ? clientID : nil),
-            "host": JSONOutputValue.text(isAssigned ? host : nil),
+            "memberId": isAssigned ? consumerID : String?.none,
+            "clientId": isAssigned ? clientID : String?.none,
+            "host": isAssigned ? host : String?.none,
         ]
     }
 }
 
 extension GroupRebalance: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         [
             "startTimestamp": startTime, "durationMs": duration.inMilliseconds,
             "generation": generation,
             "memberCount": memberCount, "cause": cause,
-            "memberId": JSONOutputValue.nonEmpty(member.text),
-            "lastAwaitedMemberId": JSONOutputValue.nonEmpty(waitedFor.text),
+            "memberId": JSONValue.nonEmpty(member.text),
+            "lastAwaitedMemberId": JSONValue.nonEmpty(waitedFor.text),
             "isTimedOut": hasTimedOut,
         ]
     }
 }
 
 extension StreamsGroupDescription.Member: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         [
             "memberId": id, "processId": processID, "clientId": clientID, "memberEpoch": epoch,
             "isClassic": isClassic, "assignment": assignment, "targetAssignment": target,
@@ -101,13 +102,13 @@ extension StreamsGroupDescription.Member: JSONConvertible {
 }
 
 extension StreamsGroupDescription.Assignment: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         ["activeTasks": active, "standbyTasks": standby, "warmupTasks": warmup]
     }
 }
 
 extension StreamsGroupDescription.Tasks: JSONConvertible {
-    package var jsonValue: JSONOutputValue {
+    public var jsonValue: JSONValue {
         ["subtopologyId": subtopology, "partitions": partitions]
     }
 }

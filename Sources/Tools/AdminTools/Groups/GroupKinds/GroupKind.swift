@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 internal import ToolKit
 
 /// The type of group that a group tool manages. It provides the group listing and selection that the group tools share.

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-share-groups` tool, which lists, describes and deletes share groups and manages their offsets.
@@ -86,7 +87,7 @@ package enum ShareGroupCommand: Tool {
         let names = try await GroupKind.share.selectedGroups(arguments, admin)
         let verbose = arguments.has("verbose")
         var code = ExitCode.success
-        var groups: [JSONOutputValue] = []
+        var groups: [JSONValue] = []
         for name in Set(names).sorted() {
             let group: GroupDescription
             do {
@@ -127,7 +128,7 @@ package enum ShareGroupCommand: Tool {
     /// Returns the JSON output of `--describe` for a share group. The flags select which details it contains.
     private static func json(
         _ group: GroupDescription, _ arguments: Arguments, _ admin: Admin
-    ) async throws(ToolFailure) -> JSONOutputValue {
+    ) async throws(ToolFailure) -> JSONValue {
         let summary = GroupJSON.shareGroup(group)
         if arguments.has("members") { return summary.merging(["members": group.members]) }
         if arguments.has("state") { return summary }

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 package import ToolKit
 
 /// The `kafka-streams-groups` tool, which lists, describes and deletes streams groups and manages their offsets

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 internal import ToolKit
 
 /// The `--describe` action of `kafka-streams-groups`.
@@ -11,7 +12,7 @@ struct StreamsGroupDescriber {
     func run(_ admin: Admin, _ host: ToolContext) async throws(ToolFailure) -> Int32 {
         let names = try await GroupKind.streams.selectedGroups(arguments, admin)
         var allSucceeded = true
-        var groups: [JSONOutputValue] = []
+        var groups: [JSONValue] = []
         for name in Set(names).sorted() {
             let group: StreamsGroupDescription
             do {
@@ -40,7 +41,7 @@ struct StreamsGroupDescriber {
     /// Returns the JSON output of `--describe` for a streams group. The flags select which details it contains.
     private func json(
         _ group: StreamsGroupDescription, _ admin: Admin
-    ) async throws(ToolFailure) -> JSONOutputValue {
+    ) async throws(ToolFailure) -> JSONValue {
         let summary = GroupJSON.streamsGroup(group)
         if arguments.has("members") { return summary.merging(["members": group.members]) }
         if arguments.has("state") { return summary }

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Model
+internal import TextFormats
 internal import ToolKit
 
 /// The output tables of `kafka-streams-groups`, in Kafka's format.
@@ -120,7 +121,7 @@ enum StreamsGroupReport {
 }
 
 extension StreamsGroupReport.OffsetRow: JSONConvertible {
-    var jsonValue: JSONOutputValue {
+    var jsonValue: JSONValue {
         partition.jsonValue.merging([
             "leaderEpoch": committed?.leaderEpoch, "currentOffset": committed?.offset,
             "logEndOffset": end, "lag": lag,

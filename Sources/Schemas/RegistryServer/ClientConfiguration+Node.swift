@@ -1,4 +1,5 @@
 public import ClientRuntime
+internal import ClientSetup
 public import Configuration
 internal import Model
 public import SASL
@@ -7,34 +8,30 @@ internal import TextFormats
 extension ClientConfiguration {
     /// Creates the configuration of a client that runs next to a broker. It connects to the broker's listener at its
     /// local address, and has no credentials.
-    public init(localTo node: NodeConfiguration, listener name: String) throws(ClientSetupError) {
+    public init(localTo node: NodeConfiguration, listener name: String) throws(ConfigError) {
         guard let listener = node.brokerListeners.first(where: { $0.listener == name }) else {
-            throw ClientSetupError("The broker has no listener \(name).")
+            throw ConfigError("listeners", "The broker has no listener \(name).")
         }
         let isWildcard = ["", "0.0.0.0", "::"].contains(listener.host)
         self.init(bootstrapServers: [
             ServerAddress(host: isWildcard ? "localhost" : listener.host, port: listener.port)
         ])
         guard listener.securityProtocol.isEncrypted else { return }
-        do { tls = try node.tlsSettings(of: name) } catch { throw ClientSetupError("\(error)") }
+        tls = try node.tlsSettings(of: name)
         // The certificate names the advertised host, not the local address.
         tls?.checksHostNames = false
     }
 
     /// Returns the credentials with which a broker authenticates to other brokers, or nil if it does not use SASL.
-    public static func interBrokerCredentials(of node: NodeConfiguration) throws(ClientSetupError)
+    public static func interBrokerCredentials(of node: NodeConfiguration) throws(ConfigError)
         -> ClientCredentials?
     {
         let listener = node.interBrokerListener
         guard node.securityProtocols[listener]?.usesSASL == true,
             let mechanism = node.interNodeMechanism(on: listener)
         else { return nil }
-        do throws(ConfigError) {
-            if let login = try node.settings.externalLogin(of: listener, by: mechanism) {
-                return .external(login)
-            }
-        } catch {
-            throw ClientSetupError(error.description)
+        if let login = try node.settings.externalLogin(of: listener, by: mechanism) {
+            return .external(login)
         }
         var properties = Properties()
         properties["sasl.mechanism"] = mechanism.name

@@ -1,0 +1,18 @@
+/// A validation error of one setting, which a plug-in returns instead of throwing it.
+public typealias ConfigProblem = ConfigError
+
+extension ConnectError {
+    /// Creates an error of the kind `config` that lists `problems`.
+    public init(_ problems: [ConfigProblem]) {
+        self.init(.config, problems.map(\.message).joined(separator: " "))
+    }
+}
+
+extension ConfigDefinition {
+    /// Validates `properties`. Throws an error of the kind `config` that lists all problems.
+    public func parse(_ properties: [String: String]) throws(ConnectError) -> Config {
+        let problems = validate(properties)
+        guard problems.isEmpty else { throw ConnectError(problems) }
+        return Config(validated: properties, by: self)
+    }
+}
