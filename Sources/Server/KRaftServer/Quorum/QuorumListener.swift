@@ -43,4 +43,7 @@ public struct LostLeader: Equatable, Sendable {
     public let id: BrokerID
     /// The time at which the connection broke.
     public let since: Instant
+    /// True if the leader's host closed the connection or refused a new connection. After a mere reset, the leader may
+    /// still be running.
+    public var hasExited = true
 }

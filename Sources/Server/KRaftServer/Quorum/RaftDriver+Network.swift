@@ -145,7 +145,7 @@ extension RaftDriver {
             // A broken connection suggests that the peer is down, unless this node closed it.
             guard reason != .closedLocally, let self else { return }
             if case .replica(let id) = peer {
-                self.leaderContact.connectionBroke(to: id, at: self.loop.now)
+                self.leaderContact.connectionBroke(to: id, reason, at: self.loop.now)
             }
             self.handle { raft, now, effects in
                 raft.connectionLost(to: peer, now: now, &effects)

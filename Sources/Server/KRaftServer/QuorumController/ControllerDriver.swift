@@ -128,6 +128,9 @@ extension ControllerDriver {
         electedAt = nil
         switch predecessor {
         case .steppedDown(let instant): controller.previousControllerResigned(at: instant)
+        case .lost(let leader) where !leader.hasExited:
+            // A running predecessor grants leases until its next no-op record fails to commit (decision 0014).
+            controller.previousControllerResigned(at: loop.now + .milliseconds(500))
         case .lost(let leader):
             log.info("predecessorLost", ["broker": leader.id.rawValue])
             controller.previousControllerLost(leader.id, since: leader.since, now: loop.now)

@@ -106,6 +106,7 @@ public enum RegressionSeeds {
         (2_930, "a controller with a full disk granted leases after it was deposed"),
         (23_000_205, "the checker read a deleted topic's log from a failed directory"),
         (26_123_046, "the check of a cut-off leader applied its limit after a second fault"),
+        (700_247, "a new controller fenced its running predecessor after a mere connection reset"),
         (17_982_951, "an older recovery point checkpoint overwrote a newer one after a truncation"),
     ]
 

@@ -1,4 +1,5 @@
 import Model
+import Ports
 import TestSupport
 import Testing
 
@@ -19,6 +20,18 @@ struct LeaderContactTests {
         contact.connectionBroke(to: 2, at: .zero + .seconds(6))
         #expect(contact.takeLost() == LostLeader(id: 2, since: .zero + .seconds(5)))
         #expect(contact.takeLost() == nil)
+    }
+
+    @Test(arguments: [NetworkError.Kind.refused, .timedOut])
+    func `after a reset the leader counts as exited only if a new connection is refused`(
+        next: NetworkError.Kind
+    ) {
+        var contact = Self.contactAfterResponse()
+        for kind in [.reset, next] {
+            let error = NetworkError(kind, operation: "connect", address: "leader:9093", reason: "")
+            contact.connectionBroke(to: 2, .failed(error), at: .zero)
+        }
+        #expect(contact.takeLost()?.hasExited == (next == .refused))
     }
 
     @Test func `the quorum leader is not reported as lost if it responds on another connection`() {
