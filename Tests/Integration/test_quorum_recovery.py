@@ -297,6 +297,29 @@ class LostMajority(QuorumTest):
         self.serve(survivor)
         self.assert_records_are_served()
 
+    def test_partitions_elect_the_survivor_at_once_while_wiped_voters_are_running(self):
+        for stops_cleanly in False, True:
+            with self.subTest(stops_cleanly=stops_cleanly), Combined(dynamic=True) as cluster:
+                self.cluster, self.records = cluster.start(LIMIT), {}
+                self.create("orders")
+                survivor = cluster.nodes[poll_until("an active controller", cluster.controller, LIMIT)]
+                lost = [node for node in cluster.nodes.values() if node is not survivor]
+                for node in lost:
+                    node.pause()
+                survivor.terminate(LIMIT) if stops_cleanly else survivor.kill()
+                self.kill(*lost)
+                cluster.flags = ["--no-initial-controllers"]
+                self.wipe(*lost)
+                self.start(*lost)
+                for node in lost:
+                    self.assertIn("recover-quorum", self.logged(node, "quorumUnavailable"))
+                advice = run("doctor", "--bootstrap-server", cluster.bootstrap, check=False, timeout=LIMIT)
+                self.assertIn("quorumUnavailable", advice.stdout + advice.stderr)
+                self.recover(survivor, "--yes")
+                self.serve(survivor)
+                self.assert_records_are_served()
+                self.assertNotIn("electedWithoutAllReplicas", survivor.tail(100_000))
+
     def test_former_voters_that_elected_a_leader_among_themselves_join_the_recovered_cluster(self):
         survivor, *former = self.begin(Combined())
         self.kill(survivor, *former)
@@ -384,6 +407,34 @@ class LostMajority(QuorumTest):
             self.assertIn("An incomplete write", self.recover(node, "--yes").stdout)
         self.serve(node)
         self.assert_records_are_served()
+
+    def test_recovery_refuses_a_log_that_was_cut_in_half(self):
+        (node,) = self.begin(Cluster(1))
+        path = os.path.join(data(node), METADATA, "0" * 20 + ".log")
+        node.terminate()
+        os.truncate(path, os.path.getsize(path) // 2)
+        for flag in "--dry-run", "--yes":
+            self.assert_refused(node, "is corrupt: it ends at offset", flag)
+        self.assertIn("What may be lost", self.recover(node, "--dry-run", "--allow-data-loss").stdout)
+
+    def test_recovery_refuses_to_run_beside_a_working_quorum_that_requires_sasl(self):
+        cluster = Combined()
+        login = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="{}" {};'
+        jaas = "listener.name.controller.plain.sasl.jaas.config"
+        for node in cluster.nodes.values():
+            node.properties[jaas] = login.format("secret", 'user_node="secret"')
+            node.write_config(
+                listener_security_protocol_map="PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+                sasl_enabled_mechanisms="PLAIN",
+                sasl_mechanism_controller_protocol="PLAIN",
+            )
+        node, *_ = self.begin(cluster)
+        node.kill()
+        poll_until("a new active controller", cluster.controller, LIMIT)
+        self.assert_refused(node, "The quorum is working", "--yes")
+        node.properties[jaas] = login.format("wrong", 'user_node="wrong"')
+        node.write_config()
+        self.assert_refused(node, "cannot check whether it has a leader", "--yes")
 
     def test_a_recovery_that_is_killed_at_any_step_can_be_repeated(self):
         (node,) = self.begin(Cluster(1))

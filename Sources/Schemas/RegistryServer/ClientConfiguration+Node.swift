@@ -26,7 +26,15 @@ extension ClientConfiguration {
     public static func interBrokerCredentials(of node: NodeConfiguration) throws(ConfigError)
         -> ClientCredentials?
     {
-        let listener = node.interBrokerListener
+        try credentials(of: node, on: node.interBrokerListener)
+    }
+
+    /// Returns the credentials with which a node authenticates on an inter-broker or controller listener, or nil if
+    /// that listener does not use SASL.
+    public static func credentials(of node: NodeConfiguration, on listener: String)
+        throws(ClientSetupError)
+        -> ClientCredentials?
+    {
         guard node.securityProtocols[listener]?.usesSASL == true,
             let mechanism = node.interNodeMechanism(on: listener)
         else { return nil }

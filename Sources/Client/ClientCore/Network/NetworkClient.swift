@@ -245,8 +245,8 @@ extension NetworkClient {
         if configuration.tls == nil, case .negotiating = connections[index].state {
             // A TLS listener closes a plaintext connection at this point. So does a broker that is still starting.
             reason +=
-                " before the first response. If the listener uses TLS, set security.protocol to "
-                + "SSL or SASL_SSL"
+                " before the first response. The broker may be starting or waiting for its controllers: see its log. "
+                + "If the listener uses TLS, set security.protocol to SSL or SASL_SSL"
         }
         fail(index, because: reason, now: now)
     }

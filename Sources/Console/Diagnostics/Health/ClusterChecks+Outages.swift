@@ -80,17 +80,25 @@ extension ClusterChecks {
                 : "No broker is reachable.",
             evidence: failures.map { "\($0.address): \($0.error.probeReason)" }
                 .joined(separator: "; "),
-            remedy: noServerRemedy(isFrozen: isFrozen))
+            remedy: noServerRemedy(after: failures.map(\.error)))
     }
 
     /// The remedy for a tool that cannot connect to any bootstrap server.
-    package static func noServerRemedy(isFrozen: Bool) -> String {
-        isFrozen
-            ? "resume or restart the broker's process, or list more brokers in --bootstrap-server"
-            : "check the host and port, list the other brokers in --bootstrap-server or "
-                + "MARTLET_BOOTSTRAP_SERVER, or start the brokers "
-                + "(`martlet up` starts a local cluster); a SASL or TLS listener also requires "
-                + "security.protocol in the client configuration"
+    package static func noServerRemedy(after errors: [ClientError]) -> String {
+        let quorumHint =
+            "a broker serves only after it has registered with a controller, so if its process is running, read "
+            + "the quorumUnavailable events in its log"
+        guard !errors.allSatisfy(\.isTimeout) else {
+            return
+                "resume or restart the broker's process, or list more brokers in --bootstrap-server; \(quorumHint)"
+        }
+        // Security settings matter only if a server has accepted the connection.
+        let isRefused = errors.allSatisfy { $0.probeReason.hasSuffix("Connection refused") }
+        return "check the host and port, list the other brokers in --bootstrap-server or "
+            + "MARTLET_BOOTSTRAP_SERVER, or start the brokers (`martlet up` starts a local cluster); \(quorumHint)"
+            + (isRefused
+                ? ""
+                : "; a SASL or TLS listener also requires security.protocol in the client configuration")
     }
 }
 

@@ -1,3 +1,4 @@
+internal import Bytes
 public import Model
 public import Ports
 public import Records
@@ -61,6 +62,38 @@ public struct ReadOnlyLog {
                 scanner.skip(header)
             }
         }
+    }
+
+    /// Returns the highest log end offset that the leader epoch checkpoint or the last segment's indexes imply. A log
+    /// that ends below this offset has lost records. A missing or corrupt file implies nothing.
+    public func impliedEndOffset() throws(LogError) -> Offset {
+        var end = Offset.zero
+        do throws(LogError) {
+            end =
+                try LeaderEpochFile(in: directory, on: fileSystem).read()?.last?.startOffset
+                ?? .zero
+        } catch .corruptFile {
+            // The node rebuilds this file at startup.
+        } catch {
+            throw error
+        }
+        guard let base = segments.last?.offset else { return end }
+        // An index entry ends with, or starts with, an offset relative to the segment's base offset.
+        for (kind, entrySize, position) in [
+            (SegmentFileKind.offsetIndex, 8, 0), (.timeIndex, 12, 8),
+        ] {
+            let name = SegmentFileName(base, kind)
+            guard fileSystem.exists(PathName.join(directory, name.description)) else { continue }
+            let file = try open(name)
+            defer { file.close() }
+            let entries = try file.readExactly(
+                at: 0, count: min(Int(try file.sizeOnDisk()), LogLimits.textFile))
+            for index in 0..<entries.count / entrySize {
+                let relative: Int32 = entries.integer(at: index * entrySize + position)
+                if relative > 0 { end = max(end, base + Int64(relative) + 1) }
+            }
+        }
+        return end
     }
 
     private static func hasValidChecksum(_ batch: RecordBatchView) -> Bool {

@@ -37,13 +37,15 @@ struct QuorumOutage {
         guard !voters.isEmpty else {
             return (
                 "\(lead) This node has not discovered the voters yet.",
-                "Start the controllers, and check controller.quorum.bootstrap.servers."
+                "Start the controllers, and check controller.quorum.bootstrap.servers. A controller that was "
+                    + "formatted again without --initial-controllers is not a voter. \(Self.recoveryHint)"
             )
         }
         guard voters.count - silent.count < majority else {
             return (
                 "\(lead) A majority of the voters responds, but no election has completed.",
-                "Check the other controllers' logs, their disks and the network between them. "
+                "Check the other controllers' logs, their disks and the network between them. A controller that "
+                    + "was formatted again may respond without being able to vote. "
                     + Self.recoveryHint
             )
         }

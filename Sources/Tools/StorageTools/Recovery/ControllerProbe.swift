@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import ClientSetup
 internal import Configuration
 internal import Model
 internal import ToolKit
@@ -13,8 +14,10 @@ struct ControllerProbe: Sendable {
     /// The state of the process at a controller's address.
     enum State: Hashable, Sendable {
         case unreachable
-        /// The process responds, but it names no leader, or it requires credentials that the probe lacks.
+        /// The process responds, but it names no leader.
         case running
+        /// The process rejects the probe, for example its credentials, so it may have a leader.
+        case unknown(cause: String)
         case hasLeader(BrokerID)
     }
 
@@ -24,10 +27,18 @@ struct ControllerProbe: Sendable {
     /// Probes the addresses concurrently and returns the state of each address.
     func states(of addresses: [ServerAddress]) async throws(ToolFailure) -> [ServerAddress: State] {
         var admins: [ServerAddress: Admin] = [:]
+        let listener = node.controllerListenerNames.first ?? ""
         for address in addresses.prefix(Self.addressesMax) where admins[address] == nil {
             var client = ClientConfiguration(bootstrapServers: [address])
             client.endpointType = .controllers
-            client.tls = node.controllerListenerNames.first.flatMap(node.probeTLS(of:))
+            client.tls = node.probeTLS(of: listener)
+            do {
+                client.credentials = try ClientConfiguration.credentials(of: node, on: listener)
+            } catch {
+                throw .failed(
+                    "The credentials for the listener \(listener) are invalid: \(error) Nothing was changed."
+                )
+            }
             client.operationTimeout = Self.timeout
             admins[address] = Admin(client, runtime: try host.runtime())
         }
@@ -46,9 +57,13 @@ struct ControllerProbe: Sendable {
     }
 
     private static func state(through admin: Admin) async -> State {
-        do { try await admin.waitUntilReachable(within: timeout) } catch { return .unreachable }
+        do { try await admin.waitUntilReachable(within: timeout) } catch {
+            if case .timedOut = error { return .unreachable }
+            return error.isRetriable ? .unreachable : .unknown(cause: error.description)
+        }
         do { return .hasLeader(try await admin.describeQuorum(within: timeout).leaderID) } catch {
-            return .running
+            if case .timedOut = error { return .running }
+            return error.isRetriable ? .running : .unknown(cause: error.description)
         }
     }
 }

@@ -64,7 +64,9 @@ struct QuorumRecoveryPlan {
         let end = OffsetAndEpoch(
             offset: max(source.position.offset, own.position.offset),
             epoch: LeaderEpoch(terms.max() ?? 0))
-        return try RecoveredMetadata(from: source.image, end: end, lostBrokers: lostBrokers)
+        return try RecoveredMetadata(
+            from: source.image, end: end, lostBrokers: lostBrokers, survivor: node.nodeID,
+            formerVoters: Set(formerVoters.map(\.id)))
     }
 
     /// Encodes the snapshot in which this node, at `endpoint`, is the only voter.

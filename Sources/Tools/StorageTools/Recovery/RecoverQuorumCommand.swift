@@ -16,6 +16,7 @@ struct RecoverQuorumCommand {
     static let flags = [
         Flag("dry-run", "With recover-quorum: show what may be lost, and change nothing."),
         Flag("yes", "With recover-quorum: do not ask for confirmation."),
+        Flag("allow-data-loss", "With recover-quorum: accept a metadata log whose end is missing."),
         Flag(
             "from", .value("directory"),
             "With recover-quorum: read the metadata from this log directory of a stopped broker or "
@@ -71,6 +72,9 @@ struct RecoverQuorumCommand {
                 "The metadata in \(sourcePath) was written by a newer version. Nothing was changed."
             )
         }
+        if !arguments.has("allow-data-loss") {
+            try source.checkComplete(in: sourcePath, on: host.fileSystem)
+        }
         let voters = try await probe(QuorumRecoveryPlan.formerVoters(in: source, of: node))
         return QuorumRecoveryPlan(
             node: node, directories: directories, sourcePath: sourcePath, source: source, own: own,
@@ -87,6 +91,12 @@ struct RecoverQuorumCommand {
             + node.bootstrapServers.map { ServerAddress(host: $0.host, port: $0.port) }
         let states = try await ControllerProbe(host: host, node: node).states(of: addresses)
         for address in addresses {
+            if case .unknown(let cause)? = states[address] {
+                throw .failed(
+                    "The controller at \(address) is running, but this command cannot check whether it has a leader: "
+                        + "\(cause). Correct this node's security settings, or stop that controller. Nothing was changed."
+                )
+            }
             guard case .hasLeader(let leader)? = states[address] else { continue }
             throw .failed(
                 "The quorum is working: the controller at \(address) reports node \(leader.rawValue) as "

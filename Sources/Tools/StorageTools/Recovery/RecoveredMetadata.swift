@@ -27,9 +27,12 @@ struct RecoveredMetadata {
     /// - Parameters:
     ///   - end: The highest offset and the highest Raft term that the survivor has seen.
     ///   - lostBrokers: The brokers whose replicas are assumed to be lost together with their controllers.
+    ///   - survivor: The node on which the quorum is recovered.
+    ///   - formerVoters: The voters of the lost quorum. Those that are running may have lost their disks too.
     /// - Throws: A failure if a counter is too close to its limit.
     init(
-        from image: MetadataImage, end: OffsetAndEpoch, lostBrokers: Set<BrokerID>
+        from image: MetadataImage, end: OffsetAndEpoch, lostBrokers: Set<BrokerID>,
+        survivor: BrokerID, formerVoters: Set<BrokerID>
     ) throws(ToolFailure) {
         snapshotID = OffsetAndEpoch(
             offset: Offset(try Self.increase(end.offset.rawValue, by: Self.offsetIncrease)),
@@ -46,7 +49,16 @@ struct RecoveredMetadata {
                 broker.fenced = true
                 records.append(.registerBroker(broker))
             case .partition(let partition):
-                records.append(.partition(try recover(partition, in: image, lostBrokers)))
+                var recovered = try recover(partition, in: image, lostBrokers)
+                // The last known leader is elected if all eligible replicas turn out to have lost their logs.
+                if let last = recovered.lastKnownElr?.first, formerVoters.contains(BrokerID(last)),
+                    partition.replicas.contains(survivor.rawValue), !lostBrokers.contains(survivor),
+                    recovered.eligibleLeaderReplicas?.contains(last) == true,
+                    !lostBrokers.contains(BrokerID(last))
+                {
+                    recovered.lastKnownElr = [survivor.rawValue]
+                }
+                records.append(.partition(recovered))
             case .producerIds: break
             default: records.append(record)
             }

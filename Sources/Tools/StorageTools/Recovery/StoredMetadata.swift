@@ -146,6 +146,52 @@ struct StoredMetadata {
 
     // MARK: The end of the log
 
+    /// Throws if other files in the log directory show that the metadata once reached beyond its present end. A log
+    /// that was cut short otherwise looks like a log with an incomplete last write.
+    func checkComplete(in logDirectory: String, on fileSystem: any FileSystem) throws(ToolFailure) {
+        let directory = SnapshotStore(in: logDirectory, on: fileSystem).directory
+        let impliedEnd: Offset
+        let isCleanShutdown: Bool
+        do throws(LogError) {
+            impliedEnd = try ReadOnlyLog(in: directory, on: fileSystem).impliedEndOffset()
+            isCleanShutdown = fileSystem.exists("\(logDirectory)/.kafka_cleanshutdown")
+        } catch {
+            throw .failed(
+                "The metadata in \(directory) is unreadable: \(error). Nothing was changed.")
+        }
+        // A broker epoch is the offset of the broker's registration record.
+        let registeredAt = Self.brokerEpoch(in: logDirectory, on: fileSystem) ?? -1
+        let evidence: String
+        if impliedEnd > position.offset {
+            evidence = "its indexes or leader epochs reach offset \(impliedEnd.rawValue)"
+        } else if registeredAt >= position.offset.rawValue {
+            evidence = "its broker registered at offset \(registeredAt)"
+        } else if isCleanShutdown, tornBytes > 0 {
+            evidence = "its last batch is incomplete although the node shut down cleanly"
+        } else {
+            return
+        }
+        throw .failed(
+            "The metadata log in \(directory) is corrupt: it ends at offset \(position.offset.rawValue), but "
+                + "\(evidence). Nothing was changed. Recover from another controller or from a broker. If no other "
+                + "copy exists, add --allow-data-loss.")
+    }
+
+    /// Returns the broker epoch in the first line of the registration file, or nil if the directory has no such file.
+    private static func brokerEpoch(in logDirectory: String, on fileSystem: any FileSystem)
+        -> Int64?
+    {
+        do throws(FileError) {
+            let file = try fileSystem.open("\(logDirectory)/.martlet_registration", .read)
+            defer { file.close() }
+            return try file.read(at: 0, count: 20).utf8?.split(separator: "\n").first.flatMap {
+                Int64($0)
+            }
+        } catch {
+            return nil
+        }
+    }
+
     /// Throws if the segments contain anything other than valid batches and one incomplete write at the end.
     private mutating func checkTail(
         of directory: String, validBytes: Int64, endingAt logEnd: Offset,
