@@ -68,6 +68,8 @@ FAULTS = [
     ("DiskNearlyFull", {"martlet_log_directory_free_bytes": "10x60"}),
     ("CorruptSegments", {"martlet_log_damaged_segments": "1x60"}),
     ("RecordsSetAside", {'martlet_set_aside_entries{impact="committed"}': "1x60"}),
+    ("RecordsLost", {'martlet_set_aside_entries{impact="lost"}': "1x60"}),
+    ("UnusableLeaderLogs", {"martlet_unusable_leader_logs": "1x60"}),
     (None, {'martlet_set_aside_entries{impact="possibly-committed"}': "1x60"}),
     ("MetadataErrors", {CONTROLLER + "metadataerrorcount": "1x60"}),
     ("MetadataErrors", {"kafka_server_brokermetadatametrics_metadata_apply_error_count": "1x60"}),

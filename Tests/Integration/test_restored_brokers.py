@@ -292,10 +292,47 @@ class DuplicateIDs(DedicatedControllerTest):
     def test_a_cloned_duplicate_never_takes_over(self):
         self.check_that_duplicate_never_takes_over(is_clone=True)
 
+    def test_a_clone_with_the_same_advertised_address_does_not_replace_a_paused_broker(self):
+        self.start_cluster(2)
+        original = self.brokers[1]
+        clone = self.add_node(7, **{"node.id": 2, "advertised.listeners": f"PLAINTEXT://{self.address(2)}"})
+        original.pause()
+        shutil.copytree(os.path.join(original.directory, "data"), os.path.join(clone.directory, "data"))
+        poll_until("the fencing", lambda: "brokerFenced" in log_of(self.controller))
+        clone.start()
+        poll_until("the rejection", lambda: "DUPLICATE_BROKER_REGISTRATION" in log_of(clone))
+        original.resume()
+        poll_until("the clone's report", lambda: "duplicateBrokerID" in log_of(clone))
+        self.assertNotIn("brokerRegistered", log_of(clone))
+
     def test_a_duplicate_exits_with_an_explanation_when_its_registration_times_out(self):
         duplicate = self.start_duplicate(False, **{"initial.broker.registration.timeout.ms": 8000})
         self.assertNotEqual(duplicate.process.wait(60), 0)
         self.assertIn("Another running broker has the same node.id", duplicate.tail(3))
+
+
+class DuplicateControllers(unittest.TestCase):
+    def test_two_dedicated_controllers_with_the_same_id_report_the_conflict(self):
+        with Cluster(3) as cluster:
+            for number, node in cluster.nodes.items():
+                listener = f"CONTROLLER://127.0.0.1:{cluster.controller_port(number)}"
+                node.properties.pop("advertised.listeners", None)
+                node.write_config(process_roles="controller", listeners=listener)
+            cluster.start(timeout=60)
+            original = next(node for node in cluster.nodes.values() if "controllerActive" not in log_of(node))
+            settings = {
+                "log.dirs": os.path.join(cluster.directory, "duplicate"),
+                "listeners": f"CONTROLLER://127.0.0.1:{cluster.controller_port(7)}",
+                "http.listener": f"127.0.0.1:{cluster.http_port(7)}",
+            }
+            duplicate = cluster.nodes[7] = Node(cluster, 7, {**original.properties, **settings})
+            run("storage", "format", "-t", cluster.cluster_id, "-c", duplicate.config)
+            duplicate.start()
+            for node in original, duplicate:
+                poll_until("the report", lambda: "duplicateControllerID" in log_of(node))
+            self.assertEqual(metric(original, "martlet_broker_id_conflict"), 1)
+            duplicate.kill()
+            poll_until("the end of the conflict", lambda: metric(original, "martlet_broker_id_conflict") == 0)
 
 
 class DuplicateCombinedNodes(unittest.TestCase):

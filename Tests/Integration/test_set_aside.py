@@ -3,9 +3,11 @@
 import glob
 import json
 import os
+import re
 import shutil
 import struct
 import unittest
+import urllib.request
 
 from confluent_kafka import Producer
 
@@ -296,6 +298,32 @@ class Recovery(SetAsideCase):
         self.assertEqual(read(self.bootstrap, "orders"), list(range(30)))
         self.assertIn("corruptBatchSkipped", damaged.tail(1000))
 
+    def test_corrupt_fields_outside_the_checksum_in_the_last_batches_cost_no_record(self):
+        _, damaged, intact = self.begin(3, controllers=1, **NO_CHECKPOINTS)
+        # Each case is a byte position in the base offset or in the leader epoch, and the bits to flip there.
+        cases = {"offset": (7, 0x02), "high-epoch": (13, 0x01), "low-epoch": (15, 0x20)}
+        topics = {
+            f"{name}-on-{len(replicas)}": (replicas, case) for name, case in cases.items() for replicas in ("2", "3:2")
+        }
+        for topic, (replicas, _) in topics.items():
+            self.create(topic, replicas)
+            write(self.bootstrap, topic, range(10))
+        damaged.kill()
+        for topic, (_, (byte, bits)) in topics.items():
+            for path, position in batches(damaged, topic)[-2:]:
+                with open(path, "r+b") as file:
+                    [old] = os.pread(file.fileno(), 1, position + byte)
+                    os.pwrite(file.fileno(), bytes([old ^ bits]), position + byte)
+        restart(damaged)
+        for topic, (replicas, _) in topics.items():
+            self.wait_for_isr(topic, replicas.count(":") + 1)
+        intact.terminate()
+        for topic in topics:
+            with self.subTest(topic):
+                write(self.bootstrap, topic, [10])
+                found = read_all(self.bootstrap, topic, 0, timeout=90)
+                self.assertEqual(found, [(number, value(number)) for number in range(11)])
+
     def test_a_read_triggers_the_repair_of_a_header_below_the_recovery_point_with_one_replica(self):
         [node] = self.begin(1)
         self.create("orders", "1")
@@ -309,6 +337,77 @@ class Recovery(SetAsideCase):
         restart(node)
         self.assertEqual(read(self.bootstrap, "orders"), list(range(30)))
         self.assertIn("segmentRepaired", node.tail(1000))
+
+
+class ObservedHealth(SetAsideCase):
+    def status(self):
+        return self.admin("status", check=False).stdout
+
+    def test_a_removed_log_is_reported_as_lost_only_if_no_other_replica_has_it(self):
+        _, node, _ = self.begin(3, controllers=1)
+        for topic, replicas in ("single", "2"), ("replicated", "2:3"):
+            self.create(topic, replicas)
+            write(self.bootstrap, topic, range(10))
+        node.terminate()
+        for topic in "single", "replicated":
+            shutil.rmtree(os.path.join(data(node), f"{topic}-0"))
+        for _ in range(2):
+            restart(node)
+            self.wait_for_isr("replicated", 2)
+            wait("the report", lambda: "single-0 offsets 0 to 9 (missing-files)" in self.status())
+            self.assertIn("[lost-records]", self.admin("doctor", check=False).stdout)
+            self.assertIn('martlet_set_aside_entries{impact="lost"} 1', node.metrics())
+            self.assertEqual(entries(node, "replicated"), [])
+            node.kill()
+        self.assertRegex(tool(node, "list").stdout, r"single-0 +0-9 +0 +lost +\d{4}-\S+Z")
+        tool(node, "discard", "--id", entries(node, "single")[0]["id"])
+        restart(node)
+        wait("a healthy cluster", lambda: ": healthy" in self.status())
+
+    def test_a_leader_without_a_usable_log_counts_as_offline(self):
+        [node] = self.begin(1)
+        self.create("orders", "1")
+        write(self.bootstrap, "orders", range(10))
+        node.terminate()
+        path, position = batches(node, "orders")[-1]
+        with open(path, "r+b") as file:
+            os.pwrite(file.fileno(), struct.pack(">i", 77), position + 12)
+        with open(os.path.join(data(node), "orders-0", "leader-epoch-checkpoint"), "w") as file:
+            file.write("0\n2\n0 0\n77 9\n")
+        restart(node)
+        wait("the report", lambda: "orders-0 (its log has leader epoch 77" in self.status())
+        self.assertIn("1 offline", self.status())
+        self.assertIn("no usable log", self.admin("doctor", check=False).stdout)
+        self.assertIn("martlet_unusable_leader_logs 1", node.metrics())
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.cluster.http_port(1)}/api/cluster") as response:
+            overview = json.load(response)
+        self.assertEqual((overview["totals"]["offline"], overview["brokers"][0]["state"]), (1, "not-ready"))
+
+
+class DeletedRecords(SetAsideCase):
+    def test_deleted_records_stay_deleted_after_kill_9_and_after_an_undeletion(self):
+        nodes = self.begin(3)
+        for topic in "kept", "undeleted":
+            self.create(topic, "1:2:3")
+            write(self.bootstrap, topic, range(10))
+        plan = os.path.join(self.cluster.directory, "plan.json")
+        with open(plan, "w") as file:
+            partitions = [{"topic": topic, "partition": 0, "offset": 4} for topic in ("kept", "undeleted")]
+            json.dump({"version": 1, "partitions": partitions}, file)
+        self.admin("delete-records", "--offset-json-file", plan)
+        for node in nodes:
+            node.kill()
+        for node in nodes:
+            node.start()
+        for node in nodes:
+            node.wait_ready(90)
+        self.wait_for_isr("undeleted", 3)
+        self.admin("topics", "--delete", "--topic", "undeleted")
+        wait("the retained bytes", lambda: re.search(r"(?m)^martlet_deleted_topic_bytes [1-9]", node.metrics()))
+        self.admin("topics", "--undelete", "--topic", "undeleted")
+        for topic in "kept", "undeleted":
+            self.assertEqual(read(self.bootstrap, topic), list(range(4, 10)))
+        wait("no retained bytes", lambda: "martlet_deleted_topic_bytes 0" in node.metrics())
 
 
 class Command(SetAsideCase):

@@ -100,6 +100,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has set aside committed records, which may be missing from their partitions."
           description: "Run `martlet set-aside list` on the node, and restore or discard the entries before they expire."
+      - alert: MartletRecordsLost
+        expr: martlet_set_aside_entries{impact="lost"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} leads partitions whose log files were missing at startup."
+          description: "Run `martlet set-aside list` on the node. Restore the records from a backup, and discard the entries."
+      - alert: MartletUnusableLeaderLogs
+        expr: martlet_unusable_leader_logs > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} should lead partitions for which it has no usable log."
+          description: "These partitions are unavailable. `martlet status` names them and the cause."
       - alert: MartletMetadataErrors
         expr: |
           kafka_controller_kafkacontroller_metadataerrorcount > 0

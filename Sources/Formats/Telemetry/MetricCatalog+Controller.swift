@@ -60,7 +60,7 @@ extension MetricCatalog {
     )
     public static let brokerIDConflict = MetricDefinition(
         "martlet_broker_id_conflict", .gauge,
-        "1 while another running process uses this broker's ID. Must be 0.")
+        "1 while another running process uses this node's ID. Must be 0.")
     public static let balancerPendingMoves = MetricDefinition(
         "martlet_balancer_pending_moves", .gauge,
         "Partitions that the balancer has yet to move, including those that it is moving.")

@@ -12,6 +12,10 @@ extension MetricCatalog {
     public static let offlineReplicas = MetricDefinition(
         "kafka_server_replicamanager_offlinereplicacount", .gauge,
         "Replicas in this broker's failed log directories.")
+    public static let unusableLeaderLogs = MetricDefinition(
+        "martlet_unusable_leader_logs", .gauge,
+        "Partitions that this broker should lead but cannot serve, because it has no usable log. Must be 0."
+    )
     public static let partitions = MetricDefinition(
         "kafka_server_replicamanager_partitioncount", .gauge,
         "Replicas on this broker.")
@@ -37,6 +41,6 @@ extension MetricCatalog {
     static let replicationTable: [MetricDefinition] = [
         underReplicated, underMinISR, atMinISR, offlineReplicas, partitions, leaders, producerIDs,
         isrShrinks, isrExpands,
-        failedISRUpdates, fetcherMaxLag,
+        failedISRUpdates, fetcherMaxLag, unusableLeaderLogs,
     ]
 }

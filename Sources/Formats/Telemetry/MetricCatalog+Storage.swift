@@ -73,11 +73,14 @@ extension MetricCatalog {
         "Segments with valid checksums whose batches differ from the leader's.")
     public static let setAsideEntries = MetricDefinition(
         "martlet_set_aside_entries", .gauge, labels: ["impact"],
-        "Logs or parts of logs that the node has set aside: committed, possibly-committed or no-loss."
+        "Logs or parts of logs that the node has set aside: lost, committed, possibly-committed or no-loss."
     )
     public static let setAsideBytes = MetricDefinition(
         "martlet_set_aside_bytes", .gauge, labels: ["impact"],
         "Disk space of the set-aside entries, in bytes.")
+    public static let deletedTopicBytes = MetricDefinition(
+        "martlet_deleted_topic_bytes", .gauge,
+        "Disk space of the logs that the broker retains for deleted topics, in bytes.")
 
     static let storageTable: [MetricDefinition] = [
         logSize, flushes, flushedFiles, fullDirectories, stalledDirectories, offlineDirectories,
@@ -86,6 +89,6 @@ extension MetricCatalog {
         maxDirtyPercent, uncleanablePartitions, maxCompactionDelay, cleanerRecopyPercent,
         maxCleanTime, cleanings, cleanerBytes,
         scrubbedBytes, repairedSegments, corruptSegments, differingSegments,
-        setAsideEntries, setAsideBytes,
+        setAsideEntries, setAsideBytes, deletedTopicBytes,
     ]
 }

@@ -12,9 +12,9 @@ public struct BrokerHealthReport: Hashable, Sendable {
     /// The empty field with which a client requests the report. Apache Kafka ignores the field.
     public static var requestField: RawTaggedField { RawTaggedField(tag: tag, data: .empty) }
 
-    /// The size of the broker ID (int32), the age in milliseconds (int32), the stale flag (int8), the offset (int64)
-    /// and the digest (int64). The rest of the field is the readiness problem in UTF-8.
-    private static let fixedSize = 25
+    /// The size of the broker ID (int32), the age in milliseconds (int32), the stale flag (int8), the offset (int64),
+    /// the digest (int64) and the number of unusable logs (int32). The rest of the field is the problem in UTF-8.
+    private static let fixedSize = 29
     private static let problemBytesMax = 1_024
 
     public let brokerID: BrokerID
@@ -29,10 +29,12 @@ public struct BrokerHealthReport: Hashable, Sendable {
     public let metadataDigest: UInt64
     /// The reason why the broker cannot serve at the moment, such as a stalled disk, or nil.
     public let problem: String?
+    /// The number of partitions that the broker leads according to the metadata, but for which it has no usable log.
+    public let unusableLogCount: Int
 
     public init(
         brokerID: BrokerID, metadataAge: Duration?, isMetadataStale: Bool, metadataOffset: Offset,
-        metadataDigest: UInt64, problem: String?
+        metadataDigest: UInt64, problem: String?, unusableLogCount: Int = 0
     ) {
         self.brokerID = brokerID
         self.metadataAge = metadataAge
@@ -40,6 +42,7 @@ public struct BrokerHealthReport: Hashable, Sendable {
         self.metadataOffset = metadataOffset
         self.metadataDigest = metadataDigest
         self.problem = problem
+        self.unusableLogCount = unusableLogCount
     }
 
     /// Decodes the report from the tagged fields of a response. Returns nil if the response has no report.
@@ -53,6 +56,7 @@ public struct BrokerHealthReport: Hashable, Sendable {
         isMetadataStale = data[8] != 0
         metadataOffset = Offset(data.integer(at: 9, as: Int64.self))
         metadataDigest = data.integer(at: 17, as: UInt64.self)
+        unusableLogCount = max(0, Int(data.integer(at: 25, as: Int32.self)))
         let text = data[Self.fixedSize..<min(data.count, Self.fixedSize + Self.problemBytesMax)]
         problem = text.isEmpty ? nil : String(decoding: text.array, as: UTF8.self)
     }
@@ -65,6 +69,7 @@ public struct BrokerHealthReport: Hashable, Sendable {
         writer.bool(isMetadataStale)
         writer.int64(metadataOffset.rawValue)
         writer.uint64(metadataDigest)
+        writer.int32(Int32(clamping: unusableLogCount))
         writer.utf8(problem ?? "")
         return RawTaggedField(tag: Self.tag, data: writer.finish())
     }

@@ -33,8 +33,8 @@ package final class BrokerLifecycleManager {
         package let directories: [DirectoryID]
         /// The broker epoch under which the directories were last used, or `.none` if they may have lost data.
         var previousEpoch = BrokerEpoch.none
-        /// True if the previous process shut down cleanly.
-        var followsCleanShutdown = false
+        /// How the previous process stopped and where it ran.
+        var previousRun: PreviousBrokerRun?
 
         package init(
             brokerID: BrokerID, clusterID: String, incarnationID: UUID, endpoints: [Endpoint],
@@ -149,7 +149,7 @@ package final class BrokerLifecycleManager {
     ///   - incarnationID: The incarnation ID to register with. It must already be persisted in the directories.
     func start(after run: PreviousBrokerRun, as incarnationID: UUID) {
         registration.previousEpoch = run.epoch
-        registration.followsCleanShutdown = run.isCleanShutdown
+        registration.previousRun = run
         registration.incarnationID = incarnationID
         registrationDeadline = loop.now + node.configuration.registrationTimeout
         register()
@@ -172,8 +172,10 @@ package final class BrokerLifecycleManager {
         registeredEndpoints = registration.endpoints
         var request = makeRegistrationRequest()
         let process = BrokerProcess(
-            id: idConflicts.processID, followsCleanShutdown: registration.followsCleanShutdown,
-            isDuplicate: idConflicts.isDuplicate)
+            id: idConflicts.processID,
+            followsCleanShutdown: registration.previousRun?.isCleanShutdown == true,
+            isDuplicate: idConflicts.isDuplicate,
+            isRelocated: registration.previousRun?.isRelocated == true)
         request.unknownTaggedFields.append(
             MembershipFields.field(process, previousEpoch: registration.previousEpoch))
         channel.send(request, versions: Self.registrationVersions, timeout: .seconds(5)) {
@@ -203,7 +205,7 @@ package final class BrokerLifecycleManager {
         }
         request.rack = registration.rack
         request.logDirs = registration.directories.map(\.uuid)
-        if registration.followsCleanShutdown {
+        if registration.previousRun?.isCleanShutdown == true {
             request.previousBrokerEpoch = registration.previousEpoch.rawValue
         }
         return request

@@ -205,9 +205,10 @@ package final class ControlPlane {
         let me = LoopBound(self, on: loop)
         for handle in online {
             let file = RegistrationFile(in: handle.path, on: fileSystem)
-            handle.flusher.perform {
+            handle.flusher.perform { [node] in
                 var failure: FileError?
                 do throws(FileError) {
+                    if registration.isAccepted { try LocationMarker(of: handle.path, node).write() }
                     try file.replace(with: registration, all)
                 } catch {
                     failure = error
@@ -374,6 +375,7 @@ extension ControlPlane: QuorumListener {
             // running controller registers again after it was unregistered.
             controllerRegistration?.register()
         }
+        controllerRegistration?.checkForDuplicate()
         publishKRaftVersion()
     }
 

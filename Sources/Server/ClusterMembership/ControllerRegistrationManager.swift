@@ -11,6 +11,10 @@ internal import WireMessages
 /// it. Confined to the metadata loop.
 final class ControllerRegistrationManager {
     static let retryBackoff = Duration.milliseconds(500)
+    /// The delay before a controller whose registration was replaced registers again.
+    static let reregistrationDelay = Duration.seconds(2)
+    /// The time without a replaced registration after which a conflict counts as resolved.
+    static let conflictTimeout = Duration.seconds(10)
 
     private let node: Node
     private let loop: any EventLoop
@@ -19,6 +23,14 @@ final class ControllerRegistrationManager {
     private let image: () -> MetadataImage
     private var isInFlight = false
     private var isStopped = false
+    private let conflictGauge: Gauge?
+    /// True while the metadata contains the registration of this process.
+    private var isRegistered = false
+    /// The time at which another process last replaced the registration of this process.
+    private var replacedAt: Instant?
+    private var hasConflict = false {
+        didSet { conflictGauge?.set(hasConflict ? 1 : 0) }
+    }
 
     init(node: Node, channel: ControllerChannel, image: @escaping () -> MetadataImage) {
         self.node = node
@@ -26,6 +38,41 @@ final class ControllerRegistrationManager {
         self.image = image
         loop = node.world.metadataLoop
         incarnationID = UUID.random { node.world.entropy.next() }
+        // The broker of a combined node detects a duplicate by itself.
+        conflictGauge =
+            node.configuration.isBroker ? nil : node.metrics.gauge(MetricCatalog.brokerIDConflict)
+    }
+
+    /// Detects another controller with this node's ID (decision 0139). Call this after each metadata change.
+    ///
+    /// Each of the two processes registers again after the other has replaced its registration. One replacement may be
+    /// a delayed request of the previous process, so only a repeated replacement is a conflict.
+    func checkForDuplicate() {
+        guard conflictGauge != nil, let current = image().controller(node.configuration.nodeID)
+        else { return }
+        if let last = replacedAt, loop.now - last > Self.conflictTimeout {
+            if hasConflict {
+                node.log.info("duplicateControllerStopped", ["node": current.id.rawValue])
+            }
+            (replacedAt, hasConflict) = (nil, false)
+        }
+        let wasRegistered = isRegistered
+        isRegistered = current.incarnationID == incarnationID
+        guard wasRegistered, !isRegistered else { return }
+        if replacedAt != nil, !hasConflict {
+            hasConflict = true
+            let cause =
+                "Another running controller has the same node.id. Two processes that vote as one controller can "
+                + "lose committed metadata. Stop the process that was started by mistake."
+            let address = current.endpoints.first.map { "\($0.host):\($0.port)" } ?? "unknown"
+            node.log.error(
+                "duplicateControllerID",
+                ["node": current.id.rawValue, "duplicate": address, "cause": cause])
+        }
+        replacedAt = loop.now
+        loop.scheduleTimer(at: loop.now + Self.reregistrationDelay) { [weak self] in
+            self?.register()
+        }
     }
 
     /// Sends the registration, unless the metadata already contains it or a request is in flight.

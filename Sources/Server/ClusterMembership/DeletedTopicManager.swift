@@ -220,7 +220,8 @@ final class DeletedTopicManager {
     private func update(_ copy: inout Copy, with log: PreparedLog) {
         copy.highWatermark = max(copy.highWatermark, log.highWatermark.rawValue)
         switch log.outcome {
-        case .inPlace(let end, let lastEpoch, let hasOpenTransactions):
+        case .inPlace(let start, let end, let lastEpoch, let hasOpenTransactions):
+            copy.startOffset = start.rawValue
             copy.endOffset = end.rawValue
             copy.lastEpoch = lastEpoch?.rawValue ?? -1
             copy.hasOpenTransactions = hasOpenTransactions

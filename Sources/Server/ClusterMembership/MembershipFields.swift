@@ -25,6 +25,7 @@ package enum MembershipFields {
         writer.int64(previousEpoch.rawValue)
         writer.bool(process.followsCleanShutdown)
         writer.bool(process.isDuplicate)
+        writer.bool(process.isRelocated)
         return RawTaggedField(tag: Tag.process.rawValue, data: writer.finish())
     }
 
@@ -35,7 +36,8 @@ package enum MembershipFields {
             let id = try reader.uuid()
             let epoch = BrokerEpoch(try reader.int64())
             let process = BrokerProcess(
-                id: id, followsCleanShutdown: try reader.bool(), isDuplicate: try reader.bool())
+                id: id, followsCleanShutdown: try reader.bool(), isDuplicate: try reader.bool(),
+                isRelocated: try reader.bool())
             return (process, epoch)
         }
     }

@@ -19,6 +19,8 @@ package final class PartitionGauges {
     private let underMinISR: Gauge
     private let atMinISR: Gauge
     private let offline: Gauge
+    private let unusableLogs: Gauge
+    private let deletedTopicBytes: Gauge
     private let offlineDirectories: Gauge
     private let cordonedDirectories: Gauge
     private let producers: Gauge
@@ -32,6 +34,8 @@ package final class PartitionGauges {
     /// The number of gauge refreshes between log size updates, which are costly because they sum over all segments.
     private static let roundsBetweenSizes = 10
     private var round = 0
+    /// The partitions that had no usable log at the previous refresh.
+    private var previouslyUnusable: Set<PartitionKey> = []
 
     package init(registry: Metrics) {
         self.registry = registry
@@ -41,6 +45,8 @@ package final class PartitionGauges {
         underMinISR = registry.gauge(MetricCatalog.underMinISR)
         atMinISR = registry.gauge(MetricCatalog.atMinISR)
         offline = registry.gauge(MetricCatalog.offlineReplicas)
+        unusableLogs = registry.gauge(MetricCatalog.unusableLeaderLogs)
+        deletedTopicBytes = registry.gauge(MetricCatalog.deletedTopicBytes)
         offlineDirectories = registry.gauge(MetricCatalog.offlineDirectories)
         cordonedDirectories = registry.gauge(MetricCatalog.cordonedDirectories)
         producers = registry.gauge(MetricCatalog.producerIDs)
@@ -63,6 +69,7 @@ package final class PartitionGauges {
         underMinISR.set(counts.underMinISR)
         atMinISR.set(counts.atMinISR)
         offline.set(counts.offline)
+        reportUnusableLogs(replicaManager)
         producers.set(counts.producers)
         lag.set(fetcherManager.fetchers.values.map(\.maxLag).max() ?? 0)
         if replicaManager.context.index == 0 {
@@ -77,6 +84,8 @@ package final class PartitionGauges {
             requestBytes.set(Int64(used + partialFrames.used + reserved))
             let failed = replicaManager.storage.directories.filter(\.isOffline)
             offlineDirectories.set(Int64(failed.count))
+            deletedTopicBytes.set(
+                replicaManager.storage.directories.reduce(0) { $0 + $1.deletedLogs.size })
             let cordoned = replicaManager.context.brokerSettings.cordonedLogDirs
             cordonedDirectories.set(
                 Int64(replicaManager.storage.directories.count { cordoned.contains($0.path) }))
@@ -92,6 +101,26 @@ package final class PartitionGauges {
             Int64(fetchSessions.sessions.partitionCount))
         if round % Self.roundsBetweenSizes == 0 { updateLogSizes(replicaManager) }
         round += 1
+    }
+
+    /// Reports the partitions that the metadata assigns to this broker as their leader, but that the broker does not
+    /// lead. A partition counts from the second refresh on, because opening a log may take a moment.
+    private func reportUnusableLogs(_ replicaManager: ReplicaManager) {
+        let context = replicaManager.context
+        let idle = replicaManager.partitions.values.filter { $0.role == .idle }.map(\.key)
+        let unusable = Set(idle).union(replicaManager.placement.replicasWithoutLog).filter {
+            context.image.partition($0)?.leader == context.nodeID
+        }
+        let descriptions = unusable.intersection(previouslyUnusable).compactMap { key in
+            context.image.topic(key.topicID).map { topic in
+                let cause =
+                    replicaManager.partitions[key]?.unusableLogCause ?? "its log cannot be opened"
+                return "\(TopicPartition(topic.name, key.partition)) (\(cause))"
+            }
+        }
+        previouslyUnusable = unusable
+        unusableLogs.set(Int64(descriptions.count))
+        context.node.health.setUnusableLogs(descriptions, ofLoop: context.index)
     }
 
     private func updateLogSizes(_ replicaManager: ReplicaManager) {
@@ -137,6 +166,16 @@ package final class PartitionGauges {
 }
 
 extension Partition {
+    /// The reason why this replica does not lead although the metadata names it as the leader.
+    fileprivate var unusableLogCause: String {
+        if isOffline { return "its log directory is offline" }
+        guard let epoch = log.latestEpoch, epoch > assigned.leaderEpoch else {
+            return "its log cannot be written, or another copy is in an offline directory"
+        }
+        return "its log has leader epoch \(epoch.rawValue), but the metadata has only "
+            + "\(assigned.leaderEpoch.rawValue)"
+    }
+
     /// The number of replicas that a reassignment is adding. They are not expected to be in sync yet.
     fileprivate var addingReplicaCount: Int {
         let state = context.image.topic(key.topicID)?.partition(key.partition)

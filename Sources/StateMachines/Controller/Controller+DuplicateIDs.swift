@@ -115,7 +115,8 @@ extension Controller {
         let hasSameAddress = known.endpoints.contains(where: request.endpoints.contains)
         let hasSameDirectory =
             known.directories.isEmpty || request.directories.contains(where: known.hasRegistered)
-        if hasSameAddress, hasSameDirectory || state.isConnectionLost { return true }
+        let mayBeClone = request.process?.isRelocated == true
+        if hasSameAddress, hasSameDirectory && !mayBeClone || state.isConnectionLost { return true }
         // The broker of the only controller shares this process, so its previous process has exited.
         if known.id == settings.nodeID, hasSameDirectory, state.lastHeartbeat == nil,
             image.allControllers.allSatisfy({ $0.id == known.id })

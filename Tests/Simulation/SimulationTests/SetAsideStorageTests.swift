@@ -51,20 +51,32 @@ private final class SetAsideLog {
         return try RecordBatchView(try builder.finish())
     }
 
-    private static func open(on files: SimulatedFileSystem) throws -> PartitionLog {
+    private static func open(on files: SimulatedFileSystem, _ history: LogCheckpointState = .init())
+        throws -> PartitionLog
+    {
         try PartitionLog.open(
             TopicPartition("orders", 0), topicID: TopicID(UUID(high: 7, low: 9)), in: directory,
+            history: history,
             salvage: SalvagePolicy(
                 store: SetAsideStore(in: "/data", on: files), repairsSegments: true),
             on: files, now: Timestamp(2000))
     }
 
-    /// Opens the log in a new process, without a recovery point.
-    func restart() throws {
+    /// Opens the log in a new process, by default without a recovery point.
+    func restart(_ history: LogCheckpointState = .init()) throws {
         process = SimulatedProcess(host: "10.0.0.1", time: time)
         files = SimulatedFileSystem(disk, process)
         try store.removeIncompleteEntries()
-        log = try Self.open(on: files)
+        log = try Self.open(on: files, history)
+    }
+
+    /// The contents of the segment file of each batch.
+    var contents: [[UInt8]?] { places.map { disk.bytes(of: $0.path)?.array } }
+
+    func flipBit(_ bit: Int, ofByte byte: Int, inBatches indexes: [Int]) {
+        for place in indexes.map({ places[$0] }) {
+            #expect(disk.flipBit(bit, ofByte: place.bytes.lowerBound + byte, in: place.path))
+        }
     }
 
     func overwrite(_ bytes: [UInt8], at position: Int, ofBatch index: Int) throws {
@@ -168,10 +180,92 @@ struct SetAsideStorageTests {
                 test.disk.flipBit(bit % 8, ofByte: place.bytes.lowerBound + bit / 8, in: place.path)
             )
             try test.restart()
-            _ = try test.log.repairLastLeaderEpoch(current: LeaderEpoch(2))
-            #expect(try test.offsets().count == 24, "bit \(bit)")
+            _ = try test.log.repairLeaderEpochs(above: LeaderEpoch(2), isOnlyReplica: false)
+            #expect(try test.offsets() == all, "bit \(bit)")
             #expect(test.log.latestEpoch == LeaderEpoch(2), "bit \(bit)")
         }
+    }
+
+    /// Bytes 2 and 5 are in the base offset, and byte 13 is in the leader epoch.
+    @Test(arguments: [2, 5, 7, 13], [[0, 1], [1, 2], [2, 3], [8, 9, 10], [10, 11], [11]])
+    func `recovery repairs the same flipped bit in adjacent batch headers`(
+        byte: Int, indexes: [Int]
+    ) throws {
+        let test = try SetAsideLog()
+        let original = test.contents
+        test.flipBit(6, ofByte: byte, inBatches: indexes)
+        try test.restart(
+            LogCheckpointState(recoveryPoint: byte == 13 && indexes == [2, 3] ? Offset(8) : .zero))
+        _ = try test.log.repairLeaderEpochs(above: LeaderEpoch(2), isOnlyReplica: false)
+        #expect(test.contents == original)
+        #expect(test.log.logEndOffset == Offset(24) && test.log.latestEpoch == LeaderEpoch(2))
+    }
+
+    @Test(arguments: [true, false])
+    func `recovery repairs a slightly raised base offset in the last batch`(isCleanShutdown: Bool)
+        throws
+    {
+        let test = try SetAsideLog()
+        try test.log.close()
+        try test.overwrite([25], at: 7, ofBatch: 11)
+        try test.restart(
+            LogCheckpointState(wasCleanShutdown: isCleanShutdown, recoveryPoint: Offset(24)))
+        #expect(try test.offsets() == all && test.log.logEndOffset == Offset(24))
+    }
+
+    @Test func `recovery keeps an offset gap that a follower has copied from a compacted log`()
+        throws
+    {
+        let test = try SetAsideLog()
+        let batch = try SetAsideLog.batch([SharedBytes(utf8: "x")], at: Offset(25))
+        _ = try test.log.append(replicated: batch.bytes, now: Timestamp(1000))
+        try test.restart()
+        #expect(try test.offsets() == all + [25])
+    }
+
+    @Test(arguments: [true, false])
+    func
+        `a slightly raised leader epoch in several batches is repaired only without other replicas`(
+            isOnlyReplica: Bool
+        ) throws
+    {
+        let test = try SetAsideLog()
+        test.flipBit(2, ofByte: 15, inBatches: [10, 11])
+        try test.restart()
+        #expect(
+            try test.log.repairLeaderEpochs(above: LeaderEpoch(3), isOnlyReplica: isOnlyReplica)
+                == isOnlyReplica)
+        try test.log.markForRefetch(epochsAbove: LeaderEpoch(3))
+        #expect(test.log.gapOffset == (isOnlyReplica ? nil : Offset(20)))
+    }
+
+    @Test func `a leader epoch that the checkpoint file lists is kept when the metadata is older`()
+        throws
+    {
+        let test = try SetAsideLog()
+        try test.restart()
+        #expect(try !test.log.repairLeaderEpochs(above: LeaderEpoch(1), isOnlyReplica: true))
+        try test.log.markForRefetch(epochsAbove: LeaderEpoch(1))
+        #expect(test.log.gapOffset == nil && test.log.latestEpoch == LeaderEpoch(2))
+    }
+
+    @Test func `a persisted log start offset survives a power loss until a truncation lowers it`()
+        throws
+    {
+        let test = try SetAsideLog()
+        for (previous, start) in [(Offset.zero, Offset(3)), (Offset(3), Offset(6))] {
+            try test.log.advanceLogStart(to: start)
+            try test.log.persistLogStart(after: previous)
+            #expect(test.log.durableLogStartOffset == previous)
+            try test.log.flush()
+            #expect(test.log.durableLogStartOffset == start)
+            test.disk.losePower()
+            try test.restart()
+            #expect(test.log.logStartOffset == start)
+        }
+        try test.log.truncateFully(andStartAt: Offset(2), now: Timestamp(2000))
+        try test.restart()
+        #expect(test.log.logStartOffset == Offset(2))
     }
 
     @Test(arguments: [0, 2, 7, 10, 11])

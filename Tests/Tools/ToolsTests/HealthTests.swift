@@ -233,7 +233,7 @@ struct StatusReportTests {
             $0.reachability[1] = .down(reason: "refused")
         }
         let summary =
-            "Partitions: 1 total, 0 under-replicated, 0 under min ISR, 0 offline (stale); "
+            "Partitions: 1 total, 0 under-replicated, 0 under min ISR, offline count unknown (stale); "
             + "1 unavailable (leader does not respond)"
         #expect(lost.lines.contains(summary))
     }

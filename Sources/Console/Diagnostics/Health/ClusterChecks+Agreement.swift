@@ -111,16 +111,23 @@ extension ClusterChecks {
 }
 
 extension ClusterSnapshot {
+    /// The number of partitions whose leader reports that it has no usable log.
+    package var unusableLogCount: Int {
+        unfencedBrokers.reduce(0) { $0 + (healthReport(of: $1.id)?.unusableLogCount ?? 0) }
+    }
+
+    private func healthReport(of broker: BrokerID) -> BrokerHealthReport? {
+        views.filter { $0.cluster.clusterID == cluster.clusterID }.compactMap(
+            \.cluster.healthReport
+        )
+        .first { $0.brokerID == broker }
+    }
+
     /// Returns the reason why a broker cannot serve by its own account, or nil.
     ///
     /// Stale metadata counts only if no other finding explains it.
     package func reportedProblem(of broker: BrokerID) -> String? {
-        let members = views.filter { $0.cluster.clusterID == cluster.clusterID }
-        guard
-            let report = members.compactMap(\.cluster.healthReport).first(where: {
-                $0.brokerID == broker
-            })
-        else { return nil }
+        guard let report = healthReport(of: broker) else { return nil }
         if let problem = report.problem { return problem }
         guard report.isMetadataStale, let age = report.metadataAge, !isQuorumLost,
             !isolatedBrokers.contains(broker)

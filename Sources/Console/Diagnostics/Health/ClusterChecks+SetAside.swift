@@ -45,7 +45,8 @@ extension ClusterChecks {
         setAsideFindings(snapshot.setAsideRecords)
     }
 
-    /// Reports the records that brokers have set aside. Committed records are a warning, and all others are a note.
+    /// Reports the records that brokers have set aside. Lost records are an error, committed records are a
+    /// warning, and all others are a note.
     package static func setAsideFindings(_ responses: [BrokerSetAsideRecords]) -> [HealthFinding] {
         responses.flatMap { response -> [HealthFinding] in
             let id = response.broker.rawValue
@@ -71,6 +72,14 @@ extension ClusterChecks {
             + summary.examples
         let list = "run martlet set-aside list -c FILE on the machine of broker \(id)"
         switch summary.impact {
+        case "lost":
+            return HealthFinding(
+                .error, "lost-records",
+                "Broker \(id) leads partitions whose log files were missing at startup, so their records are lost.",
+                evidence: summary.examples,
+                remedy:
+                    "restore the records from a backup; to acknowledge the loss, \(list) and discard the entries"
+            )
         case "no-loss":
             return HealthFinding(
                 .note, "set-aside",

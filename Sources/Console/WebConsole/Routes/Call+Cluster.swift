@@ -35,7 +35,8 @@ extension Call {
         }
         let totals = object([
             "topics": topology.topics.count, "partitions": topology.partitionCount,
-            "underReplicated": problems.underReplicated, "offline": problems.offline,
+            "underReplicated": problems.underReplicated,
+            "offline": problems.offline + observed.unusableLogCount,
         ])
         let head = object([
             "time": SystemClock.wall(), "version": version, "clusterId": topology.clusterID,

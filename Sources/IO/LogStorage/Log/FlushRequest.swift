@@ -39,6 +39,9 @@ struct FlushState {
     /// Counts file creations, renames and removals in the log's directory. `directorySynced` counts the durable ones.
     var directoryChanges = 0
     var directorySynced = 0
+    /// The recent changes of the log start marker: the value of `directoryChanges` that includes each change, and the
+    /// log start offset before that change.
+    var logStartChanges: [(directoryChange: Int, previous: Offset)] = []
     /// The number of changes to the partition directory's entry in its parent directory. `parentSynced` is the number
     /// that have been synced.
     var parentChanges = 0

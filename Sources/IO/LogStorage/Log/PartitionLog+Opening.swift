@@ -83,8 +83,12 @@ extension PartitionLog {
     }
 
     private func load(
-        _ names: [String], _ history: LogCheckpointState, _ now: Timestamp
+        _ names: [String], _ checkpoints: LogCheckpointState, _ now: Timestamp
     ) throws(LogError) {
+        var history = checkpoints
+        try loadLogStartMarker(names)
+        history.logStartOffset = max(history.logStartOffset, markedLogStart ?? .zero)
+        hasCompactedRecords = names.contains(Self.compactedMarker)
         hasTruncationMarker = names.contains(Self.truncationMarker)
         copiedUpTo = Self.copiedEnd(in: names)
         gapOffset = Self.gapOffset(in: names)

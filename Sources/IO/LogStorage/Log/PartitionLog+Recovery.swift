@@ -23,7 +23,7 @@ extension PartitionLog {
             // after that checkpoint.
             let isTrusted =
                 history.wasCleanShutdown || next.map { $0 < history.recoveryPoint } ?? false
-            if isTrusted, try openTrusted(segment, next: next) {
+            if isTrusted, try openTrusted(segment, next: next, history) {
                 index += 1
                 continue
             }
@@ -57,9 +57,14 @@ extension PartitionLog {
         case fileChanged
     }
 
-    private func openTrusted(_ segment: Segment, next: Offset?) throws(LogError) -> Bool {
-        guard let next else { return try segment.openLast() }
-        return try segment.openSealed(nextOffset: next, configuration)
+    private func openTrusted(_ segment: Segment, next: Offset?, _ history: LogCheckpointState)
+        throws(LogError) -> Bool
+    {
+        if let next { return try segment.openSealed(nextOffset: next, configuration) }
+        guard try segment.openLast() else { return false }
+        // A clean shutdown checkpoints the log end offset. A higher end may come from a corrupt base offset.
+        return salvagePolicy?.repairsSegments != true || history.recoveryPoint == .zero
+            || segment.nextOffset <= history.recoveryPoint
     }
 
     /// Verifies a segment's batches during log recovery, from the position set by `resume`.
@@ -68,12 +73,14 @@ extension PartitionLog {
         now: Timestamp
     ) throws(LogError) -> SegmentOutcome {
         if epochs.truncateEnd(at: segment.nextOffset) { flushState.epochsChanged += 1 }
+        let start = (position: segment.size, offset: segment.nextOffset)
         var (checked, repair) = try verify(segment, upTo: fileSize, next: next)
         var failure: VerificationFailure {
             VerificationFailure(
                 segment: segment, repair: repair, history: history, now: now,
                 wasTruncated: hasTruncationMarker)
         }
+        if checked.isIrregular, try repairSequence(from: start, failure) { return .fileChanged }
         while checked.bytesToTruncate > 0 || segment.nextOffset > next ?? segment.nextOffset {
             if try repairHeader(failure) { return .fileChanged }
             // After a truncation, the checkpoint file may hold a recovery point above the end of the active segment.
@@ -118,7 +125,12 @@ extension PartitionLog {
         var beforeLast: BatchHeaderRepair.VerifiedBatch?
         var last: BatchHeaderRepair.VerifiedBatch?
         var (position, expected) = (segment.size, segment.nextOffset)
-        let checked = try segment.check(upTo: fileSize, configuration) { header in
+        var isIrregular = false
+        var checked = try segment.check(upTo: fileSize, configuration) { header in
+            let epoch = last?.header.partitionLeaderEpoch ?? latestEpoch ?? .zero
+            if header.baseOffset != expected || header.partitionLeaderEpoch != epoch {
+                isIrregular = true
+            }
             updateEpochCache(of: header)
             if header.baseOffset > expected,
                 (header.baseOffset.rawValue ^ expected.rawValue).nonzeroBitCount == 1
@@ -130,6 +142,7 @@ extension PartitionLog {
                 position: position, header: header, expectedOffset: expected)
             (position, expected) = (position + header.sizeInBytes, header.nextOffset)
         }
+        checked.isIrregular = isIrregular || checked.bytesToTruncate > 0
         let repair = BatchHeaderRepair(
             search: BatchSearch(file: try segment.file(), end: fileSize), position: position,
             expectedOffset: expected, preceding: [beforeLast, last].compactMap { $0 },
@@ -154,6 +167,7 @@ extension PartitionLog {
         do throws(LogError) {
             if let entries = try LeaderEpochFile(in: directory, on: fileSystem).read() {
                 epochs = LeaderEpochCache(entries)
+                checkpointedEpochs = epochs
             } else {
                 mustRebuildEpochs = true
             }

@@ -62,6 +62,36 @@ extension PartitionLog {
         let isPredecessor = patch.batch.lowerBound < failure.repair.position
         let offset =
             (isPredecessor ? failure.repair.preceding.last?.expectedOffset : nil) ?? failure.offset
+        try apply(patch, at: offset, failure)
+        return true
+    }
+
+    /// Returns true if a base offset or a leader epoch was repaired. The caller must then verify the segment again.
+    ///
+    /// - Parameter start: The position and the offset at which the verification of the segment began.
+    func repairSequence(
+        from start: (position: Int, offset: Offset), _ failure: VerificationFailure
+    ) throws(LogError) -> Bool {
+        guard canSalvage, let policy = salvagePolicy else { return false }
+        let history = failure.history
+        let checkpointedEnd = max(
+            history.recoveryPoint, policy.highWatermark, history.cleanedUpTo, copiedUpTo ?? .zero)
+        let repair = BatchSequenceRepair(
+            search: failure.search, nextSegmentOffset: failure.repair.nextSegmentOffset,
+            checkpointedEnd: hasCompactedRecords || history.allowsOffsetGaps
+                ? nil : checkpointedEnd,
+            checkpointedEpochs: checkpointedEpochs,
+            epochsExactBelow: failure.wasTruncated || history.allowsOffsetGaps
+                ? .zero : history.recoveryPoint)
+        guard let (patch, offset) = try repair.firstPatch(from: start.position, at: start.offset)
+        else { return false }
+        try apply(patch, at: offset, failure)
+        return true
+    }
+
+    private func apply(
+        _ patch: BatchHeaderRepair.Patch, at offset: Offset, _ failure: VerificationFailure
+    ) throws(LogError) {
         do throws(LogError) {
             try setAside(
                 tail(offset..<offset, copying: patch.batch, of: failure.segment, moving: []),
@@ -72,30 +102,6 @@ extension PartitionLog {
         }
         try patch.write(to: failure.search.file)
         recoveryReport.repairedHeaders.append(offset)
-        return true
-    }
-
-    /// Repairs a flipped bit that has raised the leader epoch of the log's last batch above `current`, the epoch in the
-    /// cluster metadata. Recovery cannot detect that damage, because no batch follows. Returns true after a repair.
-    public func repairLastLeaderEpoch(current: LeaderEpoch) throws(LogError) -> Bool {
-        guard recoveryReport.wasRecovered, let latest = epochs.latest, latest.epoch > current,
-            latest.startOffset < logEndOffset
-        else { return false }
-        let segment = segments[segmentIndex(for: latest.startOffset)]
-        let position = try segment.position(of: latest.startOffset)
-        let previous = epochs.entries.dropLast().last?.epoch ?? .zero
-        let candidates = (0..<31).map { LeaderEpoch(latest.epoch.rawValue ^ (1 << $0)) }
-        guard let header = try segment.header(at: position), header.nextOffset == logEndOffset,
-            let epoch = candidates.filter({ $0 >= previous && $0 <= current }).min()
-        else { return false }
-        let patch = BatchHeaderRepair.Patch(
-            position..<segment.size, at: RecordBatchHeader.FieldOffset.partitionLeaderEpoch,
-            epoch.rawValue)
-        try patch.write(to: try segment.file())
-        epochs.truncateEnd(at: latest.startOffset)
-        epochs.assign(epoch, at: latest.startOffset)
-        flushState.epochsChanged += 1
-        return true
     }
 
     // MARK: Skipping corrupt batches
@@ -286,7 +292,7 @@ extension PartitionLog {
             .map { Offset($0) }
     }
 
-    private func writeGapMarker(at offset: Offset) throws(LogError) {
+    func writeGapMarker(at offset: Offset) throws(LogError) {
         guard offset < gapOffset ?? Offset(.max) else { return }
         let name = Self.gapMarkerPrefix + String(offset.rawValue)
         try onDisk { () throws(FileError) in try fileSystem.createMarkerFile(name, in: directory) }

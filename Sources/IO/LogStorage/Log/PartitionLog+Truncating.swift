@@ -48,6 +48,7 @@ extension PartitionLog {
         if removed { try syncDestination(destination) }
         if removed { try syncDirectory() }
         try active.truncate(to: offset)
+        try removeLogStartMarker(above: logEndOffset)
         updateStateAfterTruncation(to: logEndOffset)
         if let file = active.openLogFile { flushState.addUnsynced([file], upTo: logEndOffset) }
         try truncateProducers(to: logEndOffset, now: now)
@@ -67,6 +68,7 @@ extension PartitionLog {
         try endCleaning()
         try completePendingRenames()
         try writeTruncationMarker(from: min(offset, logStartOffset))
+        try removeLogStartMarker(above: offset)
         let segment = Segment(
             at: offset, in: directory, on: fileSystem, isOnDisk: false, now: now)
         // The empty segment's file name preserves the start offset across a restart. It is therefore created before the

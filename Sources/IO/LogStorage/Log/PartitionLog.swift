@@ -36,6 +36,8 @@ public final class PartitionLog {
     /// The segments in ascending order of base offset. Never empty; the last one is the active segment.
     var segments: [Segment]
     var epochs = LeaderEpochCache()
+    /// The leader epochs that the checkpoint file had when the log was opened.
+    var checkpointedEpochs = LeaderEpochCache()
     /// The producer and transaction state, or nil for a log that does not track it (the metadata log).
     public internal(set) var producers: ProducerStateTable?
     /// The offsets of the producer state snapshots on disk, in ascending order.
@@ -72,6 +74,11 @@ public final class PartitionLog {
     /// The offset up to which this log was completely copied from another log directory, or nil if it has no copy
     /// marker file. See `writeCopyMarker`.
     var copiedUpTo: Offset?
+
+    /// True if the log has the marker file which records that it has received batches with offset gaps.
+    var hasCompactedRecords = false
+    /// The offset in the name of the log start marker, or nil if the log has no such file. See `persistLogStart`.
+    var markedLogStart: Offset?
 
     /// The offset below which the log has been compacted. It is the value for the cleaner checkpoint.
     public internal(set) var cleanedUpTo = Offset.zero

@@ -10,6 +10,8 @@ extension Segment {
         /// The number of invalid bytes to truncate at the end of the segment.
         let bytesToTruncate: Int
         let batchError: RecordBatchError?
+        /// True if the segment has an offset gap, a change of the leader epoch or an invalid batch.
+        var isIrregular = false
     }
 
     /// Opens a sealed, durable segment without verifying its batches. Missing or corrupt offset and time indexes are

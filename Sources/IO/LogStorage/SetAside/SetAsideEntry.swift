@@ -17,6 +17,8 @@ public enum SetAsideReason: String, Hashable, Sendable, CaseIterable {
     case metadataConflict = "metadata-conflict"
     /// Recovery removed corrupt bytes from a segment.
     case corruption
+    /// The log, or its end, was missing at startup.
+    case missingFiles = "missing-files"
 }
 
 /// The description of one set-aside log or part of a log, as stored in the entry's `entry.properties` file.

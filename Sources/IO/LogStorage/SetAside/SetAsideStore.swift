@@ -67,6 +67,13 @@ public struct SetAsideStore: Sendable {
         try syncDirectories([path(of: entry), PathName.parent(of: source)])
     }
 
+    /// Durably creates an entry that has a description but no records.
+    public func addWithoutRecords(_ entry: SetAsideEntry) throws(FileError) {
+        try prepare(entry)
+        try fileSystem.createDirectory(logPath(of: entry), withParents: false)
+        try syncDirectories([path(of: entry)])
+    }
+
     /// Durably moves an entry's log to `target`, which must be in the same log directory, and removes the entry.
     /// Throws `alreadyExists` if `target` exists.
     public func moveOut(_ entry: SetAsideEntry, to target: String) throws(FileError) {

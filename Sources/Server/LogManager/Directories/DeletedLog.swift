@@ -54,7 +54,7 @@ package struct DeletedLog: Sendable {
 package struct PreparedLog: Sendable, Equatable {
     package enum Outcome: Sendable, Equatable {
         /// The log is open, durable, and listed in the checkpoint files.
-        case inPlace(end: Offset, lastEpoch: LeaderEpoch?, hasOpenTransactions: Bool)
+        case inPlace(start: Offset, end: Offset, lastEpoch: LeaderEpoch?, hasOpenTransactions: Bool)
         /// No online log directory has files of the log.
         case noFiles
         /// The log's files are corrupt or missing.

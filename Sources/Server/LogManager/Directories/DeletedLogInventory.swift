@@ -32,6 +32,11 @@ package final class DeletedLogInventory: Sendable {
 
     package var isEmpty: Bool { state.withLock { $0.topics.isEmpty && $0.replaced.isEmpty } }
 
+    /// The total size of the retained logs in bytes.
+    package var size: Int64 {
+        state.withLock { $0.topics.values.lazy.flatMap(\.values).reduce(0) { $0 + $1.size } }
+    }
+
     package func log(_ key: PartitionKey) -> DeletedLog? {
         state.withLock { $0.topics[key.topicID]?[key.partition] }
     }

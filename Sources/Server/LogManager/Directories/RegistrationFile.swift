@@ -10,6 +10,9 @@ package struct StoredRegistration: Hashable, Sendable {
     /// broker was never unfenced, because it stores the new epoch first.
     var pendingIncarnationID: UUID?
 
+    /// True if the controller has accepted the registration.
+    package var isAccepted: Bool { pendingIncarnationID == nil && epoch != .none }
+
     package init(_ epoch: BrokerEpoch, pendingIncarnationID: UUID? = nil) {
         self.epoch = epoch
         self.pendingIncarnationID = pendingIncarnationID

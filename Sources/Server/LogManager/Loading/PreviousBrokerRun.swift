@@ -12,6 +12,9 @@ package struct PreviousBrokerRun: Hashable, Sendable {
     /// broker does not.
     package var isCleanShutdown = false
 
+    /// True if a log directory was last used on another host, at another path or with other listeners.
+    package var isRelocated = false
+
     /// Creates the value for a broker that has no known previous registration.
     init() {}
 
@@ -26,5 +29,7 @@ package struct PreviousBrokerRun: Hashable, Sendable {
     }
 
     /// Discards the previous registration because durable data was lost and earlier acknowledgements no longer hold.
-    mutating func markDataLost() { self = PreviousBrokerRun() }
+    mutating func markDataLost() {
+        (epoch, pendingIncarnationID, isCleanShutdown) = (.none, nil, false)
+    }
 }

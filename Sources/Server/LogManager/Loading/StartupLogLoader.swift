@@ -148,6 +148,7 @@ package final class StartupLogLoader: Sendable {
         for contents in directories.compactMap({ all[$0.handle.id] }) {
             for name in contents.missing(from: present) {
                 state.withLock { $0.hasLostData = true }
+                recordMissingOffsets(of: name, from: contents.logStarts[name] ?? .zero, contents)
                 log.error(
                     "logMissing",
                     [
@@ -156,6 +157,16 @@ package final class StartupLogLoader: Sendable {
                     ])
             }
         }
+    }
+
+    /// Records the checkpointed offsets from `start` on as missing. They are reported as lost if the replica becomes
+    /// the leader (decision 0140).
+    private func recordMissingOffsets(
+        of name: TopicPartition, from start: Offset, _ contents: LogDirectory.Contents
+    ) {
+        let end = max(
+            contents.recoveryPoints[name] ?? .zero, contents.highWatermarks[name] ?? .zero)
+        if start < end { node.setAside.recordMissing(start..<end, of: name) }
     }
 
     /// Identifies logs that an operator may have moved by hand, whose checkpoint entries are still in another
@@ -333,14 +344,21 @@ package final class StartupLogLoader: Sendable {
         _ open: LockedLogDirectory
     ) {
         let handle = open.handle
-        if opened.recoveryReport.hasLostSyncedData {
+        let report = opened.recoveryReport
+        // Records that recovery has set aside are already reported.
+        if report.setAside.allSatisfy({ $0.impact == .noLoss }),
+            report.hasLostSyncedData || opened.logEndOffset < contents.highWatermarks[name] ?? .zero
+        {
+            recordMissingOffsets(of: name, from: opened.logEndOffset, contents)
+        }
+        if report.hasLostSyncedData {
             state.withLock { $0.hasLostData = true }
             log.error(
                 "logCorrupt",
                 [
                     "partition": name, "logEnd": opened.logEndOffset.rawValue,
                     "synced": contents.recoveryPoints[name]?.rawValue ?? 0,
-                    "fault": opened.recoveryReport.firstCorruption ?? "none",
+                    "fault": report.firstCorruption ?? "none",
                 ])
         }
         guard let id = opened.topicID else {
@@ -391,6 +409,10 @@ package final class StartupLogLoader: Sendable {
         outcome.previousRun = PreviousBrokerRun(registrations)
         outcome.previousRun.isCleanShutdown = directories.allSatisfy {
             $0.handle.isOffline || done.cleanDirectories.contains($0.handle.id)
+        }
+        outcome.previousRun.isRelocated = directories.contains { open in
+            LocationMarker(of: open.handle.path, node).differs(
+                from: done.contents[open.handle.id]?.files ?? [])
         }
         if done.hasLostData { outcome.previousRun.markDataLost() }
         for open in directories where !open.handle.isOffline {

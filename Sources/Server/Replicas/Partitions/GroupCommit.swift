@@ -135,10 +135,12 @@ private struct PartitionSyncRequest {
             partition.syncFailed(failure, in: directory)
             return
         }
+        let logStart = log.durableLogStartOffset
         log.flushCompleted(ticket)
         // The replica may have moved to another directory in the meantime. All its records are already durable there.
         guard partition.log === log else { return }
         // Use the log's durable offset rather than the flush request's, because the log may have been truncated since.
         partition.acknowledged(upTo: log.durableOffset)
+        if log.durableLogStartOffset > logStart { partition.logStartBecameDurable() }
     }
 }

@@ -41,7 +41,8 @@ extension ReplicaManager {
 }
 
 extension Partition {
-    /// Advances the log start offset. Returns nil if the request must wait for the followers to do the same.
+    /// Advances the log start offset. Returns nil if the request must wait until the offset is durable on this replica
+    /// and on the followers.
     func deleteRecords(
         _ part: DeleteRecordsPartition, until deadline: Instant,
         _ operation: LoopBound<DeleteRecordsOperation>
@@ -55,7 +56,7 @@ extension Partition {
             return DeleteRecordsResult(error: .offsetOutOfRange)
         }
         do throws(LogError) {
-            if try log.advanceLogStart(to: offset) {
+            if try advanceLogStartDurably(to: offset) {
                 context.node.log.info(
                     "recordsDeleted", ["partition": name, "logStart": offset.rawValue])
                 replicaManager.maintenance.removeSegmentsBelowStart(of: self)
@@ -73,10 +74,26 @@ extension Partition {
         return nil
     }
 
-    /// The lowest log start offset among the live replicas, or -1 if one of them has not reported it yet.
+    /// Advances the log start offset and requests the sync that makes it durable. Returns true if the offset moved.
+    @discardableResult
+    func advanceLogStartDurably(to offset: Offset) throws(LogError) -> Bool {
+        let previous = log.logStartOffset
+        guard try log.advanceLogStart(to: offset) else { return false }
+        try log.persistLogStart(after: previous)
+        replicaManager.groupCommit.add(self)
+        return true
+    }
+
+    /// Completes DeleteRecords requests, or informs the leader, after a sync has made the log start offset durable.
+    func logStartBecameDurable() {
+        finishDeletions()
+        if follower != nil { replicaManager.followerListener?.followerOffsetsChanged(self) }
+    }
+
+    /// The lowest durable log start offset among the live replicas, or -1 if one of them has not reported it yet.
     var lowWatermark: Offset {
         guard let leader else { return .none }
-        return leader.lowestLogStart(own: log.logStartOffset) { id in
+        return leader.lowestLogStart(own: log.durableLogStartOffset) { id in
             context.image.broker(id)?.isFenced == false
         }
     }

@@ -66,7 +66,7 @@ extension Partition {
                 try restartLog(at: offset, movingSegmentsTo: destination)
             }
         }
-        try log.advanceLogStart(to: offset)
+        try advanceLogStartDurably(to: offset)
         // Records that the leader has deleted were committed, so the high watermark may advance.
         if follower?.logStartAdvanced(to: offset) == true { highWatermarkMoved() }
         fetchWatches.recordChange()
@@ -92,7 +92,7 @@ extension Partition {
         if follower?.applyLeaderHighWatermark(leaderHighWatermark) == true { highWatermarkMoved() }
         guard logStart > log.logStartOffset, logStart <= highWatermark else { return }
         do throws(LogError) {
-            try log.advanceLogStart(to: logStart)
+            try advanceLogStartDurably(to: logStart)
             fetchWatches.recordChange()
             replicaManager.maintenance.removeSegmentsBelowStart(of: self)
         } catch {

@@ -262,6 +262,9 @@ extension Partition {
         isSwappingLog = false
         do throws(LogError) {
             if let leader { try log.beginEpoch(leader.leaderEpoch) }
+            // The checkpoint files of the new directory do not have the log start offset yet.
+            try log.persistLogStart(after: log.logStartOffset)
+            if log.logStartOffset > .zero { replicaManager.groupCommit.add(self) }
         } catch {
             storageFailed(error)
         }

@@ -160,13 +160,43 @@ extension Partition {
     /// Prepares a log that recovery has verified for the role in `state`. A leader keeps the gaps in its log.
     func prepareRecoveredLog(for state: ReplicaAssignmentState) {
         do throws(LogError) {
-            if try log.repairLastLeaderEpoch(current: state.leaderEpoch) {
+            let isOnlyReplica = state.replicas == [context.nodeID]
+            if try log.repairLeaderEpochs(above: state.leaderEpoch, isOnlyReplica: isOnlyReplica) {
                 context.node.log.warn(
                     "batchHeaderRepaired", ["partition": name, "field": "leaderEpoch"])
             }
-            if state.leader == context.nodeID { try log.removeGapMarker() }
+            if state.leader == context.nodeID {
+                try log.removeGapMarker()
+            } else if state.leader != .none {
+                try log.markForRefetch(epochsAbove: state.leaderEpoch)
+            }
         } catch {
             storageFailed(error)
+        }
+        if state.leader != .none { reportMissingRecords(isLeader: state.leader == context.nodeID) }
+    }
+
+    /// Reports the records that were missing at startup as lost if this replica leads without them. A follower fetches
+    /// the records again (decision 0140).
+    private func reportMissingRecords(isLeader: Bool) {
+        // A partition in its first leader epoch belongs to a new topic with the same name.
+        guard let offsets = context.node.setAside.takeMissingOffsets(of: name), isLeader,
+            assigned.leaderEpoch > .zero, log.logEndOffset < offsets.upperBound
+        else { return }
+        var entry = SetAsideEntry(
+            .missingFiles, of: name, topicID: key.topicID, offsets: offsets,
+            at: context.loop.wallTime, uniqueID: context.node.world.entropy.next())
+        entry.impact = .lost
+        let store = SetAsideStore(in: directory.path, on: context.node.world.fileSystem)
+        directory.background.perform { [node = context.node, entry] in
+            node.log.recordsSetAside(entry)
+            do throws(FileError) {
+                try store.addWithoutRecords(entry)
+                node.setAside.requestScan()
+            } catch {
+                node.log.error(
+                    "lostRecordsReportFailed", ["partition": entry.partition, "cause": error])
+            }
         }
     }
 }

@@ -25,6 +25,8 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
     /// Replicas that may be in an offline directory or whose log is unreadable. They are not created in another
     /// directory.
     var unplaceable: Set<PartitionKey> = []
+    /// The replicas whose logs could not be opened at the last attempt, for any reason.
+    private var failedToOpen: Set<PartitionKey> = []
     /// The locations of unreadable logs. They are deleted with their topics, so that the topic names can be reused.
     var unreadable: [PartitionKey: (name: TopicPartition, directory: LogDirectoryHandle)] = [:]
     /// Markers of moves between log directories that the controller has not recorded yet.
@@ -33,6 +35,11 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
     init(_ replicaManager: ReplicaManager) {
         self.replicaManager = replicaManager
         context = replicaManager.context
+    }
+
+    /// The assigned replicas that have no open log.
+    var replicasWithoutLog: [PartitionKey] {
+        failedToOpen.filter { replicaManager.partitions[$0] == nil }
     }
 
     /// Removes replicas that the image does not assign to this broker. The files of an
@@ -71,8 +78,10 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
 
     func apply(_ state: PartitionImage, to key: PartitionKey, of topic: Identifier) {
         guard let partition = replicaManager.partitions[key] ?? open(state, key, of: topic) else {
+            failedToOpen.insert(key)
             return
         }
+        failedToOpen.remove(key)
         replicaManager.partitions[key] = partition
         guard !waitsForOfflineDuplicate(partition, state) else { return }
         partition.apply(ReplicaAssignmentState(state))
@@ -308,6 +317,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
     /// `discard`.
     private func removeUnplaceable(_ key: PartitionKey, isStray: Bool = false) {
         unplaceable.remove(key)
+        failedToOpen.remove(key)
         guard let (name, directory) = unreadable.removeValue(forKey: key), !directory.isOffline
         else { return }
         replicaManager.deletedLogs.unreadableLogRemoved(key, name: name, in: directory)

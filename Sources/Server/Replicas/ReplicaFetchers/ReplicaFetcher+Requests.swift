@@ -126,7 +126,7 @@ extension ReplicaFetcher {
         }
         member.isInSession = true
         member.sentFetchOffset = follower.logEnd
-        member.sentLogStartOffset = partition.log.logStartOffset
+        member.sentLogStartOffset = partition.log.durableLogStartOffset
         member.sentLeaderEpoch = follower.leaderEpoch
         member.sentRequestNumber = requestNumber
         var fetchPartition = FetchRequest.FetchPartition()
@@ -134,7 +134,7 @@ extension ReplicaFetcher {
         fetchPartition.currentLeaderEpoch = follower.leaderEpoch.rawValue
         fetchPartition.fetchOffset = follower.logEnd.rawValue
         fetchPartition.lastFetchedEpoch = (partition.log.latestEpoch ?? .none).rawValue
-        fetchPartition.logStartOffset = partition.log.logStartOffset.rawValue
+        fetchPartition.logStartOffset = member.sentLogStartOffset.rawValue
         fetchPartition.partitionMaxBytes = context.node.fetchSettings.partitionMaxBytes
         // Consumers may read from this follower, so it needs high watermark updates without waiting for the next
         // record.

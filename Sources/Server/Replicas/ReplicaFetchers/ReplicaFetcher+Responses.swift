@@ -124,7 +124,7 @@ extension ReplicaFetcher {
             Offset(data.highWatermark), logStart: Offset(data.logStartOffset))
         member.lag = max(0, data.highWatermark - partition.log.logEndOffset.rawValue)
         // Report the new log start offset promptly, because a DeleteRecords request may be waiting for it.
-        if member.sentLogStartOffset != partition.log.logStartOffset { markChanged(member) }
+        if member.sentLogStartOffset != partition.log.durableLogStartOffset { markChanged(member) }
         guard !records.isEmpty, partition.follower != nil else { return }
         if partition.canAcknowledgeLogEnd {
             markChanged(member)

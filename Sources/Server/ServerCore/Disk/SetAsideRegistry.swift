@@ -2,7 +2,7 @@ internal import Bytes
 public import Configuration
 public import LogStorage
 public import Ports
-internal import Model
+public import Model
 internal import Synchronization
 public import Telemetry
 public import Wire
@@ -20,6 +20,7 @@ public final class SetAsideRegistry: Sendable {
     /// How long entries are kept, or nil if they are kept until an operator discards them.
     public let retention: Duration?
     private let entries = Mutex<[String: [SizedEntry]]>([:])
+    private let missingOffsets = Mutex<[TopicPartition: Range<Offset>]>([:])
     private let changes = Atomic<Int>(0)
 
     public init(_ settings: BrokerSettings) {
@@ -34,6 +35,16 @@ public final class SetAsideRegistry: Sendable {
 
     /// Requests a scan of the log directories, after an entry was completed or a log was renamed as a stray log.
     public func requestScan() { changes.add(1, ordering: .acquiringAndReleasing) }
+
+    /// Records that a log lacks offsets which the checkpoint files list as synced or committed.
+    public func recordMissing(_ offsets: Range<Offset>, of partition: TopicPartition) {
+        missingOffsets.withLock { $0[partition] = offsets }
+    }
+
+    /// Returns and forgets the offsets that `recordMissing` has recorded for a partition.
+    public func takeMissingOffsets(of partition: TopicPartition) -> Range<Offset>? {
+        missingOffsets.withLock { $0.removeValue(forKey: partition) }
+    }
 
     /// Replaces the entries of one log directory.
     public func update(_ found: [SizedEntry], in directory: String) {
@@ -80,7 +91,7 @@ extension Log {
     /// Logs a new set-aside entry. The level depends on whether its records were committed.
     public func recordsSetAside(_ entry: SetAsideEntry) {
         write(
-            entry.impact == .committed ? .warn : .info, "recordsSetAside",
+            [.lost, .committed].contains(entry.impact) ? .warn : .info, "recordsSetAside",
             [
                 "partition": entry.partition, "reason": entry.reason.rawValue,
                 "impact": entry.impact.rawValue,

@@ -30,6 +30,7 @@ public final class NodeHealth: Sendable {
         var stalledDirectories: [String] = []
         var metadataLoopRan: Instant?
         var dataLoopsRan: [Instant?]
+        var unusableLogs: [Int: [String]] = [:]
     }
 
     private let state: Mutex<State>
@@ -55,6 +56,15 @@ public final class NodeHealth: Sendable {
         get { state.withLock { $0.isQuorumUnavailable } }
         set { state.withLock { $0.isQuorumUnavailable = newValue } }
     }
+
+    /// Records the partitions that a data loop should lead but has no usable log for. Each description has the
+    /// partition's name and the cause. These partitions do not affect `/ready`, because the node serves all others.
+    public func setUnusableLogs(_ descriptions: [String], ofLoop index: Int) {
+        state.withLock { $0.unusableLogs[index] = descriptions }
+    }
+
+    /// The descriptions of the unusable logs of all data loops, sorted by partition name.
+    var unusableLogs: [String] { state.withLock { $0.unusableLogs.values.flatMap { $0 } }.sorted() }
 
     /// Records that the metadata loop is responsive. That loop calls this method once a second.
     public func metadataLoopRan(at now: Instant) { state.withLock { $0.metadataLoopRan = now } }

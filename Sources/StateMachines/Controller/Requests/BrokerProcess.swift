@@ -8,8 +8,14 @@ public struct BrokerProcess: Hashable, Sendable {
     public var followsCleanShutdown: Bool
     /// True if a controller has found that this process duplicates the ID of a running broker.
     public var isDuplicate: Bool
+    /// True if the log directories were last used on another host, at another path or with other listeners. They may
+    /// be a copy of a running broker's directories.
+    public var isRelocated: Bool
 
-    public init(id: UUID, followsCleanShutdown: Bool, isDuplicate: Bool = false) {
+    public init(
+        id: UUID, followsCleanShutdown: Bool, isDuplicate: Bool = false, isRelocated: Bool = false
+    ) {
+        self.isRelocated = isRelocated
         self.id = id
         self.followsCleanShutdown = followsCleanShutdown
         self.isDuplicate = isDuplicate

@@ -82,10 +82,11 @@ struct DeletedTopicCopies {
         }
         let identical = available.filter { length($0.copy) == length(longest.copy) }
         // A high watermark does not advance below `min.insync.replicas`, so an incomplete ISR starts with the highest.
-        let leader =
-            identical.count == replicas.count
-            ? identical[0]
-            : identical.max(by: { $0.copy.highWatermark < $1.copy.highWatermark }) ?? longest
+        // A copy that has missed a DeleteRecords request must not lead, because the deleted records would return.
+        func rank(_ copy: Copy) -> (Int64, Int64) {
+            (copy.startOffset, identical.count == replicas.count ? 0 : copy.highWatermark)
+        }
+        let leader = identical.max(by: { rank($0.copy) < rank($1.copy) }) ?? longest
         return Election(
             leader: leader.broker, isr: identical.map(\.broker), leaderCopy: leader.copy)
     }

@@ -90,7 +90,7 @@ package enum SetAsideCommand: Tool {
             rows.append([
                 entry.id, entry.partition.description,
                 offsets.map { "\($0.lowerBound.rawValue)-\($0.upperBound.rawValue - 1)" } ?? "-",
-                String(bytes), entry.impact.rawValue, expiry.map(TimestampFormat.render) ?? "never",
+                String(bytes), entry.impact.rawValue, expiry?.iso8601 ?? "never",
             ])
             documents.append([
                 "id": entry.id, "reason": entry.reason.rawValue, "impact": entry.impact.rawValue,

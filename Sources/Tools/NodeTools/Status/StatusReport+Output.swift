@@ -61,9 +61,12 @@ extension StatusReport {
                 && (entry.state != .unavailable
                     || entry.description.inSyncReplicas.count < entry.description.replicas.count)
         }
+        let offline = count(.offline) + snapshot.unusableLogCount
+        // Without an active controller, the metadata does not show which partitions have lost their leaders.
+        let offlineText = snapshot.isQuorumLost ? "offline count unknown" : "\(offline) offline"
         var summary =
             "Partitions: \(snapshot.partitions.count) total, \(underReplicated) under-replicated, "
-            + "\(count(.underMinISR)) under min ISR, \(count(.offline)) offline"
+            + "\(count(.underMinISR)) under min ISR, \(offlineText)"
         if count(.reassigning) > 0 { summary += ", \(count(.reassigning)) reassigning" }
         if snapshot.isQuorumLost { summary += " (stale)" }
         if count(.unavailable) > 0 {

@@ -25,6 +25,8 @@ package struct BrokerObservations: Sendable {
     package fileprivate(set) var isMetadataStale = false
     /// True if two brokers have different metadata at the same offset.
     package fileprivate(set) var hasDivergedMetadata = false
+    /// The number of partitions whose leader reports that it has no usable log.
+    package fileprivate(set) var unusableLogCount = 0
 
     package func state(of broker: Int32) -> State { states[broker] ?? .down }
 
@@ -77,6 +79,7 @@ actor BrokerMonitor {
                 observations.states[id] = observations.problems[id] == nil ? .up : .notReady
             }
         }
+        observations.unusableLogCount = reports.reduce(0) { $0 + $1.unusableLogCount }
         observations.hasDivergedMetadata = reports.contains { first in
             reports.contains {
                 $0.metadataOffset == first.metadataOffset
