@@ -105,6 +105,13 @@ public final class InvariantChecker {
     /// removes it from the ISR and ELR.
     public func exempt(_ node: BrokerID) { partitions.exempt(node) }
 
+    /// Records that a node's disk has returned to an earlier state, which lacks the node's later votes and terms.
+    func diskRestored(_ node: BrokerID) {
+        exempt(node)
+        votes.forgetLastVote(of: node)
+        electionFiles.forget(node)
+    }
+
     /// Records that a node's disk `former` was replaced by `disk`, which may be empty. The node is exempt from the
     /// durability checks until the controller removes it from the ISR and ELR.
     public func diskReplaced(

@@ -74,6 +74,8 @@ final class PartitionInvariants {
             checkAddedReplicas(from: newest, to: state, track)
             track.removedReplicas.formUnion(newest.replicas.filter { !state.replicas.contains($0) })
         }
+        // An undeleted topic continues above the partition epochs that it had.
+        if state.partitionEpoch != track.newest?.partitionEpoch { track.isDeleted = false }
         track.newest = state
         let candidates = track.candidates
         for node in track.exempted where !candidates.contains(node) {

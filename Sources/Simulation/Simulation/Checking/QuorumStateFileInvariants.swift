@@ -25,6 +25,9 @@ final class QuorumStateFileInvariants {
         self.violations = violations
     }
 
+    /// Accepts any term and vote in the next version of the node's file.
+    func forget(_ node: BrokerID) { seen[node] = nil }
+
     func check(at node: BrokerID) {
         let version = disks.durableNamesVersion(of: node)
         guard checkedVersions[node] != version else { return }

@@ -60,6 +60,9 @@ public final class TransactionHistory {
     /// True if every record that is known to be committed has been read.
     public var isAllRead: Bool { missing.isEmpty }
 
+    /// The sorted values that are known to be committed and have not been read.
+    var unread: [String] { missing.sorted() }
+
     /// Verifies that every transaction was read atomically. Call this after the consumer has read all records.
     public func verify() {
         for (name, entry) in entries.sorted(by: { $0.key < $1.key }) {

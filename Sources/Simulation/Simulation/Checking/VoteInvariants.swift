@@ -155,6 +155,9 @@ final class VoteInvariants {
                 + "term \(term)")
     }
 
+    /// Stops checking that the node remembers its last vote.
+    func forgetLastVote(of node: BrokerID) { lastVotes[node] = nil }
+
     /// Checks that a node still remembers its last observed vote, including after a restart.
     func observe(_ status: NodeQuorumStatus, of node: BrokerID) {
         guard let (voter, candidate) = lastVotes[node], status.term.rawValue <= voter.term,

@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import InternalRecords
 public import Model
 internal import Ports
 internal import Wire
@@ -64,6 +65,16 @@ public final class SimulatedAdmin: @unchecked Sendable {
             then()
             return .none
         }
+    }
+
+    /// Requests the undeletion of a deleted topic. The request is not retried, and the cluster may reject it.
+    func undeleteTopic(_ id: TopicID) {
+        var command = DeletedTopicsCommand(topicID: id.uuid)
+        command.actionCode = DeletedTopicsAction.undelete.rawValue
+        var request = DeleteTopicsRequest()
+        request.timeoutMs = Self.serverTimeout
+        request.unknownTaggedFields = [command.field()]
+        perform("undelete \(id)", request, attemptsMax: 1) { _ in .none }
     }
 
     /// Increases a topic's partition count to `count`.
@@ -173,8 +184,10 @@ public final class SimulatedAdmin: @unchecked Sendable {
     }
 
     /// Asks the partition's leader to delete the records below `offset`. The request is not retried.
-    func deleteRecords(of topicPartition: TopicPartition, upTo offset: Offset, on leader: BrokerID)
-    {
+    func deleteRecords(
+        of topicPartition: TopicPartition, upTo offset: Offset, on leader: BrokerID,
+        onSuccess: @escaping () -> Void = {}
+    ) {
         var partition = DeleteRecordsRequest.DeleteRecordsPartition()
         partition.partitionIndex = topicPartition.partition
         partition.offset = offset.rawValue
@@ -188,7 +201,10 @@ public final class SimulatedAdmin: @unchecked Sendable {
             "delete records below \(offset.rawValue) of \(topicPartition)", request,
             to: .node(leader),
             attemptsMax: 1
-        ) { _ in .none }
+        ) { response in
+            if response.topics.first?.partitions.first?.errorCode == ErrorCode.none { onSuccess() }
+            return .none
+        }
     }
 
     /// Sends InitProducerId to `broker`, as a new producer does, and calls `onSuccess` with the returned id.

@@ -122,14 +122,17 @@ public final class Workload {
         return cluster.time.advance(atMost: limit) { isIdle }
     }
 
-    /// Reads the whole topic and reports any violations to the cluster's checker.
-    public func check(within limit: Duration = .seconds(30)) {
+    /// Reads the whole topic and reports any violations to the cluster's checker. Returns the records.
+    @discardableResult
+    public func check(within limit: Duration = .seconds(30)) -> [TopicPartition: [(
+        offset: Offset, text: String
+    )]] {
         let last = makeReader()
         last.start()
         let isRead = cluster.time.advance(atMost: limit) {
             last.hasReached(history) && reader?.hasReached(history) != false
         }
-        guard !cluster.time.isHalted else { return }
+        guard !cluster.time.isHalted else { return [:] }
         if !isRead {
             cluster.checker.report(
                 .clusterRecovers, "\(topic): some acknowledged records could not be read")
@@ -140,5 +143,6 @@ public final class Workload {
         rereader?.close()
         history.verify(last.records)
         last.close()
+        return last.records
     }
 }

@@ -145,7 +145,7 @@ public final class SimulatedNode: @unchecked Sendable {
         losePower()
         disk.restore(snapshot)
         timeline.add("node \(id.rawValue) has a disk that was restored from a snapshot")
-        if !isDuplicate { checker.exempt(id) }
+        if !isDuplicate { checker.diskRestored(id) }
     }
 
     // MARK: Process lifecycle

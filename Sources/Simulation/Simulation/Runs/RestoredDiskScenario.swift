@@ -2,8 +2,8 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The simulation of operator mistakes for one seed: a broker's disk returns to an earlier state, a disk is cloned, and
-/// a second broker starts with the ID of a running broker (decisions 0138 and 0139).
+/// The simulation of operator mistakes for one seed: a node's disk returns to an earlier state, a disk is cloned, a
+/// second broker starts with the ID of a running broker, and a topic is deleted (decisions 0138, 0139 and 0155).
 ///
 /// Only one broker is restored at a time, and `min.insync.replicas` is 2, so an intact copy of every acknowledged
 /// record always exists. The intact brokers return before `election.log.comparison.timeout.ms` has passed.
@@ -15,8 +15,12 @@ final class RestoredDiskScenario {
     let cluster: SimulatedCluster
     private let workload: Workload
     private var episodes: [String] = []
+    /// The workloads of the deleted topics, which must outlive their clients' pending requests.
+    private var archives: [Workload] = []
+    private var committedImage = MetadataImage()
 
     private var brokers: [SimulatedNode] { cluster.nodes.filter(\.role.isBroker) }
+    private var controllers: [SimulatedNode] { cluster.nodes.filter(\.role.isController) }
 
     init(seed: UInt64, recordsTimeline: Bool) {
         var plan = ClusterSpec.separate(controllers: seed % 2 == 0 ? 3 : 1, brokers: 3)
@@ -26,7 +30,10 @@ final class RestoredDiskScenario {
         cluster = SimulatedCluster(seed: seed, plan)
         workload = Workload(on: cluster)
         cluster.beginRun(recordsTimeline: recordsTimeline)
-        cluster.checker.onMetadataCommitted { [unowned self] in checkRegistrations(in: $0) }
+        cluster.checker.onMetadataCommitted { [unowned self] image in
+            committedImage = image
+            checkRegistrations(in: image)
+        }
     }
 
     deinit { cluster.end() }
@@ -46,7 +53,12 @@ final class RestoredDiskScenario {
             },
             injectFault: {
                 guard !cluster.time.isHalted else { return }
-                if isChosen(oneIn: 3) { startDuplicate() } else { restoreBroker() }
+                switch cluster.randomInt(0...7) {
+                case 0, 1: startDuplicate()
+                case 2: undeleteTopic()
+                case 3 where controllers.count > 1: restoreController()
+                default: restoreBroker()
+                }
                 awaitRecovery()
             },
             recover: {
@@ -94,6 +106,92 @@ final class RestoredDiskScenario {
         broker.start()
         awaitRecovery()
         return snapshot
+    }
+
+    /// Restores one of three controllers from a snapshot. The intact controllers have a leader before it starts,
+    /// because Raft cannot tolerate a voter that forgets records while only one other voter has them.
+    private func restoreController() {
+        episodes.append("controller restore")
+        let restored = controllers[cluster.randomInt(0...controllers.count - 1)]
+        let snapshot = restored.disk.snapshot()
+        wait(200...1_500)
+        if isChosen(oneIn: 2) { restartController() }
+        if isChosen(oneIn: 2) { restart(randomBroker()) }
+        awaitRecovery()
+        restored.restoreDisk(from: snapshot)
+        wait(3_000...4_000)
+        restored.start()
+        wait(1_000...2_000)
+        // The quorum now depends on the restored controller, which may also become its leader.
+        restartController()
+    }
+
+    // MARK: A deleted topic
+
+    /// Deletes the first records of a new topic and then the whole topic, and undeletes the topic while nodes restart.
+    /// Exactly the acknowledged records that DeleteRecords did not remove must return.
+    private func undeleteTopic() {
+        episodes.append("undelete")
+        let archive = Workload(
+            on: cluster, topic: "archive-\(archives.count)", partitionCount: 2,
+            allowsRetention: true)
+        archives.append(archive)
+        expect(archive.createTopic(), "\(archive.topic) was not created")
+        archive.start(1, every: .milliseconds(20))
+        wait(500...1_000)
+        expect(archive.stop(), "the producer of \(archive.topic) did not finish")
+        guard let id = committedImage.topicID(named: archive.topic) else { return }
+        let start = deleteFirstRecords(of: archive)
+        if isChosen(oneIn: 2) { restartAllBrokers() }
+        archive.admin.deleteTopic(archive.topic)
+        expect(
+            cluster.time.advance(atMost: Self.recoveryTimeout) { archive.admin.isIdle },
+            "the deletion did not finish")
+        wait(0...1_500)
+        if isChosen(oneIn: 2) { restartAllBrokers() }
+        // The first attempt meets faults, so it may fail.
+        for attempt in 0..<4 where committedImage.topic(id) == nil && !cluster.time.isHalted {
+            archive.admin.undeleteTopic(id)
+            wait(0...300)
+            if attempt == 0 {
+                if isChosen(oneIn: 3) { restartController() } else { restart(randomBroker()) }
+            }
+            awaitRecovery()
+            _ = cluster.time.advance(atMost: .seconds(3)) { committedImage.topic(id) != nil }
+        }
+        expect(committedImage.topic(id) != nil, "\(archive.topic) was not undeleted")
+        awaitRecovery()
+        guard !cluster.time.isHalted else { return }
+        let records = archive.check()
+        for (partition, expected) in zip(archive.partitions, [start, .zero]) {
+            guard let expected, archive.history.end(of: partition) > expected else { continue }
+            let first = records[partition]?.first?.offset ?? .none
+            guard first != expected, !cluster.time.isHalted else { continue }
+            cluster.checker.report(
+                first < expected && first != .none ? .onlyWhatWasSent : .acknowledgedIsKept,
+                "\(partition) starts at offset \(first.rawValue) instead of \(expected.rawValue)")
+        }
+    }
+
+    /// Deletes half of the first partition's records. Returns the new log start offset, or nil if it is uncertain.
+    private func deleteFirstRecords(of archive: Workload) -> Offset? {
+        let partition = archive.partitions[0]
+        guard let leader = cluster.checker.leadership(of: partition)?.node else { return .zero }
+        let offset = Offset(cluster.checker.committedEnd(of: partition).rawValue / 2)
+        var isDeleted = false
+        cluster.checker.allowDeletion(partition, upTo: offset)
+        archive.admin.deleteRecords(of: partition, upTo: offset, on: leader) { isDeleted = true }
+        _ = cluster.time.advance(atMost: Self.recoveryTimeout) { archive.admin.isIdle }
+        return isDeleted ? offset : nil
+    }
+
+    private func restartAllBrokers() {
+        for broker in brokers {
+            if isChosen(oneIn: 2) { broker.kill() } else { broker.losePower() }
+        }
+        wait(0...500)
+        for broker in brokers { broker.start() }
+        awaitRecovery()
     }
 
     // MARK: A duplicate broker ID

@@ -26,7 +26,7 @@ public struct SimulatorOptions: Equatable, Sendable {
         --transactions   transactional producers that commit and abort
         --shares     share groups
         --streams    streams groups
-        --restores   brokers return from old snapshots, are cloned or have duplicate IDs
+        --restores   nodes return from old snapshots or have duplicate IDs, and topics are undeleted
         --slow       all disks or all links are slow at once, and the cluster must stay available
         --wiped      a majority of the voters is wiped and formatted again
         --balancer   self-balancing while brokers join and die and controllers fail over

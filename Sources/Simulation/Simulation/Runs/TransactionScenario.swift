@@ -127,8 +127,15 @@ public final class TransactionScenario {
             history.verify()
         } else if !cluster.time.isHalted {
             let count = producers.filter(\.isDone).count
+            let progress = workload.partitions.map { partition in
+                "\(partition) is read to \(reader?.records[partition]?.last?.offset.rawValue ?? -1) of "
+                    + "\(cluster.checker.committedEnd(of: partition).rawValue)"
+            }
             cluster.checker.report(
-                .transactionsEnd, "\(count) of \(producers.count) producers finished committing")
+                .transactionsEnd,
+                "\(count) of \(producers.count) producers finished committing; "
+                    + "\(history.unread.count) committed records are unread, first \(history.unread.prefix(6)); "
+                    + progress.joined(separator: ", "))
         }
     }
 }
