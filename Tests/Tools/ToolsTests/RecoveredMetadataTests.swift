@@ -41,11 +41,14 @@ struct RecoveredMetadataTests {
         return image
     }
 
-    private func recover(_ image: MetadataImage, lost: [Int32] = []) throws -> (
-        metadata: RecoveredMetadata, image: MetadataImage, partition: PartitionImage
-    ) {
+    private func recover(_ image: MetadataImage, lost: [Int32] = [], voters: Set<BrokerID> = [])
+        throws -> (
+            metadata: RecoveredMetadata, image: MetadataImage, partition: PartitionImage
+        )
+    {
         let metadata = try RecoveredMetadata(
-            from: image, end: Self.end, lostBrokers: Set(lost.map { BrokerID($0) }))
+            from: image, end: Self.end, lostBrokers: Set(lost.map { BrokerID($0) }), survivor: 1,
+            formerVoters: voters)
         var replayed = MetadataImage()
         for record in metadata.records { try replayed.apply(record) }
         let partition = try #require(replayed.partition(PartitionKey(TopicID(Self.topicID), 0)))
@@ -70,6 +73,15 @@ struct RecoveredMetadataTests {
         #expect(partition.eligibleLeaderReplicas.map(\.rawValue) == [1, 3])
         #expect(partition.lastKnownELR.map(\.rawValue) == [1])
         #expect(metadata.unavailablePartitions.isEmpty)
+    }
+
+    @Test(arguments: [true, false])
+    func `the survivor becomes the last known leader only if the leader was a former voter`(
+        wasVoter: Bool
+    ) throws {
+        let recovered = try recover(
+            try makeImage(isr: [1, 2, 3]), voters: wasVoter ? [1, 2] : [1])
+        #expect(recovered.partition.lastKnownELR.map(\.rawValue) == [wasVoter ? 1 : 2])
     }
 
     @Test func `recovery fences the surviving brokers`() throws {
