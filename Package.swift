@@ -159,8 +159,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ToolKit", uses: "ClientSetup", "Diagnostics", "Metadata", "TimeFormats"),
         module("AdminTools", uses: "Balancing", "LogStorage", "ToolKit", for: .buildTime),
         module("ClientTools", uses: "RegistryClient", "ToolKit"),
-        module("StorageTools", uses: "LogStorage", "ToolKit", for: .buildTime),
-        module("NodeTools", uses: "Balancing", "RegistryServer", "StorageTools", for: .buildTime),
+        module("StorageTools", uses: "LogStorage", "RegistryServer", "ToolKit", for: .buildTime),
+        module("NodeTools", uses: "Balancing", "StorageTools", for: .buildTime),
         module(
             "Tools", uses: "AdminTools", "ClientTools", "MartletConnect", "NodeTools", "WebConsole",
             for: .buildTime),

@@ -32,7 +32,7 @@ extension ClientConfiguration {
     /// Returns the credentials with which a node authenticates on an inter-broker or controller listener, or nil if
     /// that listener does not use SASL.
     public static func credentials(of node: NodeConfiguration, on listener: String)
-        throws(ClientSetupError)
+        throws(ConfigError)
         -> ClientCredentials?
     {
         guard node.securityProtocols[listener]?.usesSASL == true,

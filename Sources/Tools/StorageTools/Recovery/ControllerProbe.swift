@@ -1,7 +1,7 @@
 internal import ClientRuntime
-internal import ClientSetup
 internal import Configuration
 internal import Model
+internal import RegistryServer
 internal import ToolKit
 
 /// The check of whether the other controllers are still running, which precedes the recovery of a quorum.
