@@ -9,6 +9,7 @@ import signal
 import sys
 import time
 
+import access_conversations
 import admin_conversations
 import connect_conversations
 import console_conversations
@@ -199,15 +200,16 @@ class ServiceRound:
     def __init__(self, run, number):
         self.run = run
         self.number = number
-        self.target = ServiceTarget()
+        self.target = ServiceTarget(is_secure=number % 2 == 1)
         self.client = ServiceClient(self.target, run.statuses)
         self.step = "start"
 
     def play(self):
         options = self.run.options
         rng, plan = random.Random(f"{options.seed}/services/{self.number}"), []
+        conversations = SERVICE_CONVERSATIONS + (access_conversations.CONVERSATIONS if self.target.is_secure else [])
         for _ in range(options.passes):
-            plan += rng.sample(SERVICE_CONVERSATIONS, len(SERVICE_CONVERSATIONS))
+            plan += rng.sample(conversations, len(conversations))
         # A forged record can legitimately make a service reject changes, so these conversations end the round.
         plan += internal_topic_conversations.CONVERSATIONS * options.passes
         try:
@@ -237,6 +239,7 @@ class ServiceRound:
             self.run.report(finding, self)
             if self.target.finding or finding.summary.startswith("hang"):
                 self.target.restart()
+                self.client.sessions.clear()
         self.run.conversations += 1
         self.run.show_progress(self)
 

@@ -9,7 +9,9 @@ import urllib.parse
 
 import documents
 import schema_samples
+from service_target import USER
 from session import Abandoned
+from target import PASSWORD
 
 CONVERTERS = {
     "AVRO": "io.confluent.connect.avro.AvroConverter",
@@ -139,6 +141,8 @@ class ServiceSession:
             "value.converter.schema.registry.url": self.target.registry_url,
             "value.converter.json.fail.invalid.schema": self.rng.choice(["true", "false"]),
             "value.converter.use.optional.for.nonrequired": "true",
+            "value.converter.basic.auth.credentials.source": "USER_INFO",
+            "value.converter.basic.auth.user.info": f"{USER}:{PASSWORD}",
         }
 
     def dry_run(self, config, value, kind):

@@ -1,5 +1,6 @@
 """A node with the console and the schema registry, a Connect worker, and an HTTP client that reports their faults."""
 
+import base64
 import collections
 import glob
 import http.client
@@ -12,13 +13,38 @@ from confluent_kafka import Producer
 
 import documents
 from client import JOURNAL_ENTRIES_MAX
+from cluster import run
+from logins import plain
 from schema_registry import registry_port
-from target import BACKTRACE, CRASH, HANG_SECONDS, RESIDENT_MB_MAX, Finding, Target, crash, peak_resident_mb
+from target import (
+    BACKTRACE,
+    CRASH,
+    HANG_SECONDS,
+    PASSWORD,
+    RESIDENT_MB_MAX,
+    USERS,
+    Finding,
+    Target,
+    crash,
+    peak_resident_mb,
+)
 from test_connect_distributed import distributed_worker
 
 CONNECT_GROUP = "connect"
 # A Connect worker ends a request after 90 s by itself.
 RESPONSE_SECONDS = 2 * HANG_SECONDS
+# The user of the conversations in a round that requires authentication. ACLs allow this user everything.
+USER = "alice"
+ADMIN_LOGIN = {
+    "security.protocol": "SASL_PLAINTEXT",
+    "sasl.mechanism": "PLAIN",
+    "sasl.jaas.config": plain("admin", PASSWORD),
+}
+BASIC_AUTH_PACKAGE = "org.apache.kafka.connect.rest.basic.auth.extension"
+
+
+def basic_authorization(user):
+    return "Basic " + base64.b64encode(f"{user}:{PASSWORD}".encode()).decode()
 
 
 class Worker:
@@ -27,6 +53,16 @@ class Worker:
     number = "connect"
 
     def __init__(self, target):
+        settings, variables = {}, [BACKTRACE]
+        if target.is_secure:
+            prefixes = "", "producer.", "consumer.", "admin."
+            settings = {prefix + name: value for prefix in prefixes for name, value in ADMIN_LOGIN.items()}
+            settings["rest.extension.classes"] = f"{BASIC_AUTH_PACKAGE}.BasicAuthSecurityRestExtension"
+            users = target.write_properties("connect-users", dict.fromkeys(USERS, PASSWORD))
+            jaas = os.path.join(target.directory, "connect.jaas")
+            with open(jaas, "w") as file:
+                file.write(f'KafkaConnect {{ {BASIC_AUTH_PACKAGE}.PropertyFileLoginModule required file="{users}"; }};')
+            variables.append(f"KAFKA_OPTS=-Djava.security.auth.login.config={jaas}")
         worker = distributed_worker(
             target,
             target.directory,
@@ -34,8 +70,9 @@ class Worker:
             CONNECT_GROUP,
             session_timeout_ms=6_000,
             scheduled_rebalance_max_delay_ms=0,
+            **settings,
         )
-        self.command = ["env", BACKTRACE, *worker.command, worker.config]
+        self.command = ["env", *variables, *worker.command, worker.config]
         self.port, self.url, self.log, self.process = worker.port, worker.url, worker.log_path, None
 
     def start(self):
@@ -54,10 +91,13 @@ class Worker:
 
 
 class ServiceTarget(Target):
-    """One node without authentication that serves the console and the registry, and one distributed worker."""
+    """One node that serves the console and the registry, and one distributed worker.
 
-    def __init__(self):
-        super().__init__(1, is_secure=False)
+    If the target is secure, the node and all three HTTP services require a login.
+    """
+
+    def __init__(self, is_secure):
+        super().__init__(1, is_secure)
         self.worker = Worker(self)
         self.ports = {"console": self.http_port(1), "registry": registry_port(1), "connect": self.worker.port}
         self.registry_url = f"http://127.0.0.1:{self.ports['registry']}"
@@ -65,10 +105,30 @@ class ServiceTarget(Target):
         self.log_positions[self.worker.number] = 0
         # The processes that the node has started since its own start. They must not exit.
         self.children = set()
-        self.producer = Producer({"bootstrap.servers": self.bootstrap, "log_level": 0, "linger.ms": 0})
+        settings = {"bootstrap.servers": self.bootstrap, "log_level": 0, "linger.ms": 0}
+        if is_secure:
+            settings |= {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN"}
+            settings |= {"sasl.username": "admin", "sasl.password": PASSWORD}
+        self.producer = Producer(settings)
+        self.authorization = {"Authorization": basic_authorization(USER)} if is_secure else {}
+
+    def write_properties(self, name, properties):
+        path = os.path.join(self.directory, name)
+        with open(path, "w") as file:
+            file.writelines(f"{key}={value}\n" for key, value in properties.items())
+        return path
 
     def start(self, timeout):
         super().start(timeout)
+        if self.is_secure:
+            admin = (
+                "--bootstrap-server",
+                self.bootstrap,
+                "--command-config",
+                self.write_properties("admin", ADMIN_LOGIN),
+            )
+            resources = "--cluster", "--topic", "*", "--group", "*", "--transactional-id", "*"
+            run("acls", *admin, "--add", "--allow-principal", f"User:{USER}", "--operation", "All", *resources)
         self.start_worker()
 
     def start_worker(self):
@@ -101,7 +161,7 @@ class ServiceTarget(Target):
     def is_serving(self, service, path):
         connection = http.client.HTTPConnection("127.0.0.1", self.ports[service], timeout=10)
         try:
-            connection.request("GET", path)
+            connection.request("GET", path, headers=self.authorization)
             return connection.getresponse().status == 200
         except (OSError, http.client.HTTPException):
             return False
@@ -172,16 +232,51 @@ class ServiceClient:
         """`statuses` maps the name of each kind of request to a Counter of the statuses of its responses."""
         self.target, self.statuses = target, statuses
         self.journal = collections.deque(maxlen=JOURNAL_ENTRIES_MAX)
+        # The headers of each user's console session.
+        self.sessions = {}
+        self.last_cookies = []
 
-    def send(self, service, method, path, body=None, kind=None, headers=None):
-        """Returns the status and the body of the response. A JSON body is parsed, unless it is very large."""
+    def log_in(self, body, address=None):
+        """Sends a login request to the console. Returns the headers of the new session, or None if the login fails."""
+        _, anonymous = self.send("console", "GET", "/api/session", kind="read", headers={"Cookie": ""})
+        headers = {"Cookie": "", "X-CSRF-Token": anonymous["csrfToken"]}
+        status, session = self.send("console", "POST", "/api/login", body, "login", headers, address)
+        return {"Cookie": "; ".join(self.last_cookies), "X-CSRF-Token": session["csrfToken"]} if status == 200 else None
+
+    def console_session(self, user):
+        """Returns the headers of a user's console session, and logs the user in if necessary."""
+        if not self.sessions.get(user):
+            self.sessions[user] = self.log_in({"username": user, "password": PASSWORD})
+        if not self.sessions[user]:
+            raise Finding(f"login: the console rejects the correct password of {user}", str(self.journal[-1]))
+        return self.sessions[user]
+
+    def send(self, service, method, path, body=None, kind=None, headers=None, address=None):
+        """Returns the status and the body of the response. A JSON body is parsed, unless it is very large.
+
+        If the target is secure, the request comes from `USER`, unless `headers` has a cookie or other credentials.
+        `address` is the source address of the connection.
+        """
+        headers = headers or {}
+        if not self.target.is_secure or headers.keys() & {"Cookie", "Authorization"}:
+            return self.exchange(service, method, path, body, kind, headers, address)
+        credentials = self.console_session(USER) if service == "console" else self.target.authorization
+        status, content = self.exchange(service, method, path, body, kind, headers | credentials, address)
+        # A fuzzed request can end the session or replace it.
+        if service == "console" and path in ("/api/login", "/api/logout"):
+            self.sessions.pop(USER)
+        return status, content
+
+    def exchange(self, service, method, path, body, kind, headers, address):
         data = body if body is None or isinstance(body, bytes) else documents.to_bytes(documents.encode(body))
         entry = [f"{service} {method} {path[:2_000]} {(data or b'')[:20_000]!r}", "no response"]
         self.journal.append(entry)
         name = f"{service}: {kind or method}"
-        connection = http.client.HTTPConnection("127.0.0.1", self.target.ports[service], timeout=RESPONSE_SECONDS)
+        connection = http.client.HTTPConnection(
+            "127.0.0.1", self.target.ports[service], RESPONSE_SECONDS, address and (address, 0)
+        )
         try:
-            connection.request(method, path, data, {"Content-Type": "application/json", **(headers or {})})
+            connection.request(method, path, data, {"Content-Type": "application/json", **headers})
             response = connection.getresponse()
             content = response.read()
         except TimeoutError:
@@ -196,6 +291,7 @@ class ServiceClient:
             raise Finding(f"dropped connection: {name}", f"{error!r}\n{entry[0]}") from None
         finally:
             connection.close()
+        self.last_cookies = [cookie.split(";")[0] for cookie in response.headers.get_all("Set-Cookie", [])]
         entry[1] = f"{response.status} {content[:200]!r}"
         self.statuses[name][response.status] += 1
         # The endpoints that end in /schema return the text of a schema, which need not be JSON.

@@ -33,3 +33,11 @@ class Fuzzer(unittest.TestCase):
             self.assertRegex(output, rf"{kind} +200: \d+")
         self.assertRegex(output, r"connect: \w+ converter .*read: \d+")
         self.assertRegex(output, r"connect: JSON converter and transforms .*applied: \d+")
+
+    def test_fuzzed_http_requests_with_authentication_cause_no_crash_hang_or_unauthorized_access(self):
+        output = self.fuzz("--kind services --seed 1 --round 1 --passes 1")
+        for kind in "registry: API POST", "console: login", "console: records", "connect: API GET":
+            self.assertRegex(output, rf"{kind} +200: \d+")
+        for service in "console", "registry", "connect":
+            self.assertRegex(output, rf"{service}: invalid credentials .*401: \d+")
+        self.assertRegex(output, r"registry: no ACLs .*403: \d+")
