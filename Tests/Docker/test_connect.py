@@ -1,5 +1,6 @@
-"""The example docs/examples/postgres-to-s3, whose worker runs in the image. It pulls PostgreSQL and SeaweedFS."""
+"""Connect workers in the image. The test of docs/examples/postgres-to-s3 pulls PostgreSQL and SeaweedFS."""
 
+import json
 import os
 
 from engine import ROOT, ComposeTest
@@ -16,3 +17,30 @@ class PostgresToS3(ComposeTest):
             lambda: '"customer":"bob"' in self.execute("connect", f"curl -s '{OBJECT}'", check=False).stdout,
         )
         self.assertEqual(self.execute("connect", "martlet connect list").stdout.count("1/1"), 2)
+
+
+class WorkerVariables(ComposeTest):
+    def test_the_variables_of_other_connect_images_start_a_worker_that_is_healthy_only_while_it_serves(self):
+        self.up("connect-workers.yaml", "kafka")
+        self.wait_until("healthy", "kafka")
+        self.execute("kafka", "kafka-console-producer.sh --bootstrap-server kafka:9092 --topic t", input="hello\n")
+        self.compose("up", "-d")
+        sink = {
+            "connector.class": "FileStreamSink",
+            "topics": "t",
+            "file": "/tmp/records",
+            "value.converter": "org.apache.kafka.connect.storage.StringConverter",
+        }
+        for worker in "confluent", "debezium":
+            self.wait_until("healthy", worker)
+            self.assertNotEqual(self.execute(worker, "nc -z localhost 9092", check=False).returncode, 0)
+            # The request comes from another container. The sink's consumer group needs the offsets topic, which must
+            # have one replica on the only broker.
+            url = f"http://{worker}:8083/connectors/{worker}/config"
+            self.execute("kafka", f"curl -fsS -X PUT --json @- {url}", input=json.dumps(sink))
+            self.wait_for(
+                "the record", lambda: self.execute(worker, "cat /tmp/records", check=False).stdout == "hello\n"
+            )
+
+        self.compose("kill", "kafka")
+        self.wait_until("unhealthy", "confluent", "debezium")

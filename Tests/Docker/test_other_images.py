@@ -4,6 +4,7 @@ import os
 import shutil
 import sys
 import tempfile
+import time
 import unittest
 
 from confluent_kafka import Consumer, KafkaException, Producer
@@ -75,6 +76,21 @@ class Bitnami(ComposeTest):
         with self.assertRaises(KafkaException):
             topics(None, 3)
 
+    def test_a_start_command_can_write_settings_to_bitnamis_configuration_directory(self):
+        self.up("bitnami-config.yaml")
+        self.wait_until("healthy", "kafka")
+        topics = "kafka-topics.sh --bootstrap-server kafka:9092 --topic t"
+        self.assertIn("PartitionCount: 7", self.execute("kafka", f"{topics} --create && {topics} --describe").stdout)
+
+
+class OtherPrograms(ComposeTest):
+    def test_a_container_with_the_variables_of_another_program_exits_and_names_the_program(self):
+        self.up("other-programs.yaml")
+        programs = {"zookeeper": "ZooKeeper", "ksqldb": "ksqlDB", "rest-proxy": "REST Proxy", "web-ui": "web UI"}
+        for service, program in programs.items():
+            self.wait_until("exited 1", service)
+            self.assertRegex(self.logs(service), f"{program}.*, which this image does not contain")
+
 
 class Confluent(ComposeTest):
     def test_confluent_health_checks_and_tool_containers_work(self):
@@ -92,7 +108,8 @@ class Confluent(ComposeTest):
 
 
 class ZooKeeper(ComposeTest):
-    def test_zookeeper_compose_file_runs_one_broker_and_rejects_additional_brokers(self):
+    @classmethod
+    def setUpClass(cls):
         with open(os.path.join(HERE, "files", "zookeeper.Dockerfile")) as file:
             run(
                 "docker",
@@ -107,6 +124,17 @@ class ZooKeeper(ComposeTest):
                 input=file.read(),
                 timeout=900,
             )
+
+    def test_a_broker_waits_for_a_zookeeper_container_that_starts_half_a_minute_later(self):
+        self.up("zookeeper-late.yaml", "kafka")
+        deadline = time.monotonic() + 30
+        while time.monotonic() < deadline:
+            self.assertEqual(self.states("kafka"), ["starting"], self.logs())
+            time.sleep(5)
+        self.compose("up", "-d", "zookeeper")
+        self.wait_until("healthy", "kafka")
+
+    def test_zookeeper_compose_file_runs_one_broker_and_rejects_additional_brokers(self):
         self.up("zookeeper.yaml", "zookeeper")
         self.wait_for(
             "ZooKeeper", lambda: self.execute("zookeeper", ": > /dev/tcp/localhost/2181", check=False).returncode == 0
