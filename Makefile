@@ -54,7 +54,7 @@ BIOME := $(BUILD)/biome/bin/biome
 .PHONY: deps packages python java build debug-build test test-extended test-all unit seeds tested-binary integration \
 	conformance processes simulate simulate-soak simulate-mutants fuzz lint format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help \
-	seaweedfs helm console-screenshots docs release-check
+	seaweedfs helm console-screenshots docs release-check kubernetes kubernetes-test
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
@@ -334,6 +334,26 @@ docker-test: packages $(DOCKER_VENV)/.installed ## test the image on a container
 	@docker info >/dev/null 2>&1 || { echo "No container engine is running. Start Docker first." >&2; exit 1; }
 	$(MAKE) docker-image IMAGE=martlet-test
 	MARTLET_IMAGE=martlet-test BASE_IMAGE=$(BASE_IMAGE) Tests/Docker/run $(DOCKER_VENV)/bin/python $(TESTS)
+
+# Debian packages only Kubernetes' client.
+kubernetes:
+	@if command -v kubelet >/dev/null || [ -x $(BUILD)/kubernetes/bin/kubelet ]; then :; \
+	elif command -v micromamba >/dev/null; then \
+	  micromamba create --quiet --yes --prefix $(abspath $(BUILD))/kubernetes --override-channels -c conda-forge \
+	    kubernetes-server=1.34 kubernetes-node=1.34 kubernetes-client=1.34 etcd coredns; \
+	else \
+	  echo "Kubernetes was not found. Put its server binaries, etcd and coredns on the PATH, or install micromamba" \
+	    "(https://mamba.readthedocs.io)." >&2; \
+	  exit 1; \
+	fi
+
+# Docker's own packages contain containerd, and conflict with Debian's package of it.
+kubernetes-test: PACKAGES += containernetworking-plugins conntrack iptables $(if $(shell command -v containerd),,containerd)
+kubernetes-test: packages python helm kubernetes ## test the Helm chart on a real kubelet, as root; BINARY=path skips compiling, TESTS=names
+	@docker info >/dev/null 2>&1 || { echo "No container engine is running. Start Docker first." >&2; exit 1; }
+	$(MAKE) docker-image IMAGE=martlet-test
+	docker save --output $(BUILD)/martlet-test.tar martlet-test:latest
+	trap 'rm $(BUILD)/martlet-test.tar' EXIT; Tests/Kubernetes/run $(BUILD)/martlet-test.tar $(TESTS)
 
 $(DOCS_VENV)/.installed: docs/site/requirements.txt
 	@python3 -m venv --clear $(@D)

@@ -30,6 +30,7 @@ controllers:
 storage:
   # If false, a pod loses its data when it is deleted.
   persistent: true
+  # To raise the size after installation, follow the commands that `helm upgrade` prints.
   size: 50Gi
   # The default is the cluster's default storage class.
   className: ""

@@ -34,3 +34,55 @@
 {{- define "martlet.quorum" -}}
 {{ include "martlet.clusterId" . }} {{ include "martlet.voters" . }}
 {{- end }}
+
+{{/*
+Fails for a change of a pool's volumes, because Kubernetes rejects every change of a StatefulSet's volume claim
+templates with an error that names no remedy. The argument has `root` and `pool`, as in statefulsets.yaml.
+*/}}
+{{- define "martlet.checkVolumes" -}}
+{{- $pool := .pool -}}
+{{- $storage := .root.Values.storage -}}
+{{- $namespace := .root.Release.Namespace -}}
+{{- $bytes := include "martlet.bytes" $pool.storageSize | int64 -}}
+{{- $kubectl := printf "kubectl --namespace %s" $namespace -}}
+{{- $commands := list -}}
+{{- if $storage.persistent -}}
+  {{- range until (int $pool.replicas) -}}
+    {{- with lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-%d" $pool.name .) -}}
+      {{- if lt (include "martlet.bytes" .spec.resources.requests.storage | int64) $bytes -}}
+        {{- $patch := dict "spec" (dict "resources" (dict "requests" (dict "storage" $pool.storageSize))) | toJson -}}
+        {{- $commands = append $commands (printf "%s patch pvc %s --patch '%s'" $kubectl .metadata.name $patch) -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- with lookup "apps/v1" "StatefulSet" $namespace $pool.name -}}
+  {{- $claim := .spec.volumeClaimTemplates | default (list dict) | first -}}
+  {{- $className := dig "spec" "storageClassName" "" $claim -}}
+  {{- if or (eq (empty $claim) $storage.persistent) (and $claim (ne $className ($storage.className | default ""))) -}}
+    {{- fail "storage.persistent and storage.className cannot change after installation. Restore their values." -}}
+  {{- end -}}
+  {{- with dig "spec" "resources" "requests" "storage" "" $claim -}}
+    {{- $installedBytes := include "martlet.bytes" . | int64 -}}
+    {{- if gt $installedBytes $bytes -}}
+      {{- fail (printf "The volumes of %s have %s, and Kubernetes cannot shrink a volume. Restore the size." $pool.name .) -}}
+    {{- else if lt $installedBytes $bytes -}}
+      {{- $commands = append $commands (printf "%s delete statefulset %s --cascade=orphan" $kubectl $pool.name) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- if $commands -}}
+  {{- fail (printf "Helm cannot expand the existing volumes of %s to %v. Run the following commands, and then repeat this command. The pods keep running. The storage class must have allowVolumeExpansion.\n\n  %s\n" $pool.name $pool.storageSize (join "\n  " $commands)) -}}
+{{- end -}}
+{{- end }}
+
+{{/* The number of bytes in a Kubernetes quantity. The API server rewrites quantities, for example 1024Mi as 1Gi. */}}
+{{- define "martlet.bytes" -}}
+{{- $unit := regexFind "[A-Za-z]*$" (toString .) -}}
+{{- $factors := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15
+  "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 -}}
+{{- if not (hasKey $factors $unit) -}}
+  {{- fail (printf "The volume size %v has an unknown unit. Use a size such as 50Gi." .) -}}
+{{- end -}}
+{{- mulf (trimSuffix $unit (toString .)) (get $factors $unit) | printf "%.0f" -}}
+{{- end }}

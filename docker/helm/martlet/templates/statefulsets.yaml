@@ -12,6 +12,7 @@
   "storageSize" $controllers.storageSize "resources" $controllers.resources) }}
 {{- end }}
 {{- range $pool := $pools }}
+{{- include "martlet.checkVolumes" (dict "root" $ "pool" $pool) }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
