@@ -2,6 +2,7 @@
 
 import contextlib
 import gzip
+import json
 import multiprocessing
 import os
 import re
@@ -21,6 +22,10 @@ LIMIT = 128 * MIB
 BROKER_SHARE = LIMIT * 3 // 4
 POLICY_VIOLATION = 44
 KAFKA_STORAGE_ERROR = 56
+MESSAGE_TOO_LARGE = 10
+IS_CGROUP_V1 = os.path.isdir("/sys/fs/cgroup/memory")
+# With cgroup v2, the kernel's socket buffers count towards the limit, so the node accepts fewer connections.
+CONNECTIONS_MAX = 1024 if IS_CGROUP_V1 else 341
 UNDER_REPLICATED = "kafka_server_replicamanager_underreplicatedpartitions"
 
 
@@ -137,6 +142,10 @@ class MemoryCase(unittest.TestCase):
     def metric(self, name):
         return sum(float(value) for value in re.findall(rf"^{name}\S* (\S+)$", self.node.metrics(), re.MULTILINE))
 
+    def assert_logs(self, text):
+        """Waits for a line in the log of node 1. A thread writes the log, so a line can appear after the response."""
+        eventually(lambda: text in self.node.tail(100_000), lambda: f"{text!r} in the log:\n{self.node.tail()}")
+
     def create(self, nodes, **properties):
         self.enterContext(many_descriptors())
         self.connections = self.enterContext(contextlib.ExitStack())
@@ -147,12 +156,11 @@ class MemoryCase(unittest.TestCase):
 
 class SmallContainer(MemoryCase):
     def start(self, nodes=1, **properties):
-        is_v1 = os.path.isdir("/sys/fs/cgroup/memory")
-        group = f"/sys/fs/cgroup/{'memory/' if is_v1 else ''}martlet-test-{os.getpid()}"
+        group = self.group = f"/sys/fs/cgroup/{'memory/' if IS_CGROUP_V1 else ''}martlet-test-{os.getpid()}"
         try:
             os.mkdir(group)
             self.addCleanup(eventually, lambda: self.remove(group), lambda: "the end of the cgroup's processes")
-            with open(f"{group}/{'memory.limit_in_bytes' if is_v1 else 'memory.max'}", "w") as file:
+            with open(f"{group}/{'memory.limit_in_bytes' if IS_CGROUP_V1 else 'memory.max'}", "w") as file:
                 file.write(str(LIMIT))
         except OSError as error:
             self.skipTest(f"This test needs root and the cgroup memory controller: {error}")
@@ -196,8 +204,12 @@ class SmallContainer(MemoryCase):
     def test_unfinished_requests_on_many_connections_stay_within_the_limit(self):
         self.start()
         for size, count in ((16_000, 700), (100_000, 200), (12 * MIB, 100), (100 * MIB, 10)):
-            self.flood(self.connect(count), struct.pack(">i", size) + bytes(min(size, 12 * MIB) - 1), 2)
-        self.assertIn("memory limit allows requests of at most 12582912 bytes", self.node.tail(1000))
+            self.flood(
+                self.connect(count * CONNECTIONS_MAX // 1024),
+                struct.pack(">i", size) + bytes(min(size, 12 * MIB) - 1),
+                2,
+            )
+        self.assert_logs("memory limit allows requests of at most 12582912 bytes")
         self.assert_survives()
 
     def test_pipelined_delayed_fetches_stay_within_the_limit(self):
@@ -215,7 +227,7 @@ class SmallContainer(MemoryCase):
     def test_slow_consumers_of_records_on_disk_stay_within_the_limit(self):
         self.start()
         self.run_producers(1, 600, 900_000)
-        for number in range(400):
+        for number in range(400 * CONNECTIONS_MAX // 1024):
             self.connect(1, fetch(offset=number % 200))
         self.flood([], b"")
         self.assert_within_its_share()
@@ -269,7 +281,7 @@ class SmallContainer(MemoryCase):
     def test_new_group_members_are_rejected_near_the_limit_while_records_are_still_accepted(self):
         self.start(group_initial_rebalance_delay_ms=0, offsets_topic_num_partitions=1)
         self.assertIn(self.fill_memory_with_groups(), range(30, 100))
-        self.assertIn("limit=state_memory", self.node.tail())
+        self.assert_logs("limit=state_memory")
         self.run_producers(1, 3, 50_000)
 
     def test_new_producer_ids_get_a_retriable_error_near_the_limit_while_known_producers_continue(self):
@@ -279,7 +291,7 @@ class SmallContainer(MemoryCase):
         self.fill_memory_with_groups()
         connection.sendall(produce_as(3, 0) + produce_as(4, 7) + produce_as(1, 0) + produce_as(1, 1) + produce_as(2, 8))
         self.assertEqual([produce_error(connection) for _ in range(5)], [KAFKA_STORAGE_ERROR] * 2 + [0] * 3)
-        self.assertIn("newProducerRejected", self.node.tail())
+        self.assert_logs("newProducerRejected")
 
     def test_partitions_that_cannot_fit_are_rejected_also_if_the_requests_are_pipelined(self):
         self.start()
@@ -316,15 +328,102 @@ class SmallContainer(MemoryCase):
         self.cluster.nodes[2].kill()
         self.cluster.nodes[3].kill()
         opened = self.connect(1300, request(18, 0, b""), port=self.cluster.controller_port(1))
-        self.assertIn(len([connection for connection in opened if receive(connection)]), range(1100, 1153))
+        limit = CONNECTIONS_MAX + CONNECTIONS_MAX // 8
+        self.assertIn(len([connection for connection in opened if receive(connection)]), range(limit - 52, limit + 1))
         self.cluster.nodes[3].start()
         self.cluster.nodes[3].wait_ready(120)
+        self.assert_within_its_share()
+
+    def test_requests_that_wait_on_the_controller_listener_stay_within_the_limit(self):
+        self.start(3, controller_quorum_fetch_timeout_ms=20_000)
+        while (leader := self.cluster.controller()) != 1:
+            self.cluster.nodes[leader].terminate()
+            self.cluster.nodes[leader].start()
+            self.cluster.nodes[leader].wait_ready(120)
+        # Without its followers, the controller commits nothing and cannot respond to any request.
+        for number in 2, 3:
+            self.cluster.nodes[number].pause()
+            self.addCleanup(self.cluster.nodes[number].resume)
+        validation = create_topics(*((b"%d" % number * 30, 1) for number in range(2000)))[:-1] + b"\1"
+        connections = self.connect(100, create_topics((b"new", 1)), port=self.cluster.controller_port(1))
+        self.flood(connections, validation * 20, 8)
+        self.assert_within_its_share()
+        for number in 2, 3:
+            self.cluster.nodes[number].resume()
+        self.assert_survives()
+
+    def test_full_socket_buffers_on_all_connections_stay_within_the_limit(self):
+        self.start(socket_send_buffer_bytes=102_400, socket_receive_buffer_bytes=102_400)
+        self.run_producers(1, 3, 900_000)
+        # The clients read no response, so both the send and the receive buffers of the node fill up.
+        self.flood(self.connect(1100), fetch(offset=0) * 2 + struct.pack(">i", MIB) + bytes(MIB - 1))
+        if not IS_CGROUP_V1:
+            with open(f"{self.group}/memory.stat") as file:
+                self.assertLess(int(re.search(r"(?m)^sock (\d+)", file.read())[1]), BROKER_SHARE // 3)
+        self.assert_survives()
+
+    def create_on_node_2(self, name, partitions):
+        """Creates a topic whose only replicas are on node 2, which has no memory limit."""
+        server = f"127.0.0.1:{self.cluster.port(2)}"
+        assignment = ",".join(["2"] * partitions)
+        run("topics", "--bootstrap-server", server, "--create", "--topic", name, "--replica-assignment", assignment)
+
+    def test_a_reassignment_is_rejected_for_the_replicas_that_do_not_fit_on_the_target_broker(self):
+        self.start(3)
+        for name in "a", "b":
+            self.create_on_node_2(name, 3000)
+        moves = [{"topic": name, "partition": number, "replicas": [1]} for name in "ab" for number in range(3000)]
+        plan = os.path.join(self.cluster.directory, "plan.json")
+        with open(plan, "w") as file:
+            json.dump({"version": 1, "partitions": moves}, file)
+        server = "--bootstrap-server", f"127.0.0.1:{self.cluster.port(2)}"
+        done = run(
+            "reassign-partitions", *server, "--execute", "--reassignment-json-file", plan, check=False, timeout=240
+        )
+        rejected = (done.stdout + done.stderr).count("its memory limit allows no more replicas")
+        self.assertIn(rejected, range(1000, 2000), done.stdout[-1000:] + done.stderr[-1000:])
+        self.assert_within_its_share()
+
+    def test_an_undeletion_is_rejected_while_its_partitions_do_not_fit(self):
+        self.start()
+        topics = "topics", "--bootstrap-server", self.cluster.bootstrap
+        self.cluster.create_topic("old", 100)
+        run("console-producer", "--bootstrap-server", self.cluster.bootstrap, "--topic", "old", input="record\n")
+        run(*topics, "--delete", "--topic", "old")
+        [connection] = self.connect(1, create_topics((b"new", 4850)))
+        self.assertEqual(first_topic_error(receive(connection)), 0)
+        undelete = *topics, "--undelete", "--topic", "old"
+        eventually(lambda: "raise the memory limit" in run(*undelete, check=False).stdout, "the rejection", 60)
+        run(*topics, "--delete", "--topic", "new")
+        run(*undelete, timeout=240)
+
+    def test_a_leader_without_a_memory_limit_rejects_what_its_small_follower_could_not_hold(self):
+        self.start(3, message_max_bytes=50 * MIB)
+        server = "--bootstrap-server", f"127.0.0.1:{self.cluster.port(2)}"
+        run("topics", *server, "--delete", "--topic", "t")
+        run("topics", *server, "--create", "--topic", "t", "--replica-assignment", "2:1:3")
+        [connection] = self.connect(1, port=self.cluster.port(2))
+        eventually(lambda: connection.sendall(produce_as(0, 0)) or produce_error(connection) == 0, "the leader")
+        for size, codec, expected in (7, "none", None), (13, "none", MESSAGE_TOO_LARGE), (9, "lz4", MESSAGE_TOO_LARGE):
+            settings = {"bootstrap.servers": server[1], "message.max.bytes": 50 * MIB, "compression.type": codec}
+            producer, errors = Producer(settings), []
+            producer.produce("t", bytes(size * MIB), on_delivery=lambda error, _: errors.append(error and error.code()))
+            producer.flush(120)
+            self.assertEqual(errors, [expected])
+
+        errors = []
+        while KAFKA_STORAGE_ERROR not in errors:
+            self.assertLess(len(errors), 30_000, "The leader accepts more producer IDs than the follower's share.")
+            connection.sendall(b"".join(produce_as(len(errors) + number, 0) for number in range(1, 201)))
+            errors += [produce_error(connection) for _ in range(200)]
+        connection.sendall(produce_as(0, 1))
+        self.assertEqual(produce_error(connection), 0)
         self.assert_within_its_share()
 
     def test_connections_beyond_the_derived_limit_are_rejected(self):
         self.start()
         admitted = [connection for connection in self.connect(1100, request(18, 0, b"")) if receive(connection)]
-        self.assertIn(len(admitted), range(1000, 1025))
+        self.assertIn(len(admitted), range(CONNECTIONS_MAX - 24, CONNECTIONS_MAX + 1))
         self.assertGreater(self.metric('martlet_connections_refused_total\\S*"memory_limit"'), 0)
         self.assert_survives()
 

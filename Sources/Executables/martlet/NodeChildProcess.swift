@@ -9,6 +9,7 @@ internal import Networking
 internal import Platform
 internal import Ports
 internal import RegistryServer
+internal import ServerCore
 internal import Telemetry
 internal import TextFormats
 internal import WebConsole
@@ -106,7 +107,9 @@ struct NodeChildProcess: Sendable {
                     respond(response)
                 }
                 ports.append(
-                    try supervisor.listen(for: service, host: address.host, port: address.port))
+                    try supervisor.listen(
+                        for: service, host: address.host, port: address.port,
+                        socketBufferBytes: MemoryPlan.ofCurrentCgroup.socketBufferBytesMax))
             }
             let urls = registry.urls(ports: ports)
             log.info("schemaRegistryListening", ["urls": urls.joined(separator: ",")])

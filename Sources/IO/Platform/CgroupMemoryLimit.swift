@@ -7,7 +7,12 @@ public struct CgroupMemoryLimit: Hashable, Sendable {
     /// The limit for all processes of the control group, in bytes.
     public let totalBytes: Int
 
-    public init(totalBytes: Int) { self.totalBytes = totalBytes }
+    /// True if the kernel's socket buffers count towards the limit. Cgroup v1 has a separate counter for them.
+    public let includesSocketBuffers: Bool
+
+    public init(totalBytes: Int, includesSocketBuffers: Bool = false) {
+        (self.totalBytes, self.includesSocketBuffers) = (totalBytes, includesSocketBuffers)
+    }
 
     /// The bytes that are reserved for the child process: a quarter of the limit.
     public var childProcessBytes: Int { totalBytes / 4 }
@@ -26,10 +31,15 @@ public struct CgroupMemoryLimit: Hashable, Sendable {
     /// - Parameter file: Returns the content of a file, or nil if the file cannot be read.
     static func read(_ file: (String) -> String?) -> CgroupMemoryLimit? {
         CgroupHierarchy.directories(controller: "memory", file)
-            .flatMap { limitFields(in: $0, file) }
-            .compactMap { Int($0) }  // Cgroup v2 reports "no limit" as "max".
-            .filter { $0 > 0 && $0 < unlimitedThreshold }
-            .min().map { CgroupMemoryLimit(totalBytes: $0) }
+            .flatMap { directory in
+                limitFields(in: directory, file)
+                    .compactMap { Int($0) }  // Cgroup v2 reports "no limit" as "max".
+                    .filter { $0 > 0 && $0 < unlimitedThreshold }
+                    .map {
+                        CgroupMemoryLimit(totalBytes: $0, includesSocketBuffers: directory.isV2)
+                    }
+            }
+            .min { $0.totalBytes < $1.totalBytes }
     }
 
     private static func limitFields(

@@ -297,8 +297,7 @@ public final class BrokerServer: Sendable {
         do {
             return try MetricsServer(
                 address,
-                on: node.httpLoop,
-                transport: node.world.transport,
+                of: node,
                 source: .of(node, storage, metrics),
                 startHTTPServer: startHTTPServer)
         } catch let error as NetworkError {

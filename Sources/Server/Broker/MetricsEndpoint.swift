@@ -92,7 +92,7 @@ extension MetricsServer {
         let metrics = MetricsEndpoint(node, collectors, boundHost: address.host, isDedicated: true)
         do {
             return try MetricsServer(
-                address, on: node.httpLoop, transport: node.world.transport,
+                address, of: node,
                 source: .of(node, storage, metrics), startHTTPServer: startHTTPServer)
         } catch {
             throw StartError(

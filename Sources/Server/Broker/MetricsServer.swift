@@ -35,15 +35,16 @@ final class MetricsServer: Sendable {
 
     /// Starts to listen. Throws a `NetworkError` if the address cannot be bound, or the error of `startHTTPServer`.
     init(
-        _ address: HostAndPort, on loop: any EventLoop, transport: any Transport,
+        _ address: HostAndPort, of node: Node,
         source: ResponseProviders, startHTTPServer: BrokerServer.HTTPServerStarter
     ) throws {
+        let (loop, transport) = (node.httpLoop, node.world.transport)
         let responder = LoopBound(ProbeResponder(source, on: loop), on: loop)
         self.responder = responder
         let adopt = try startHTTPServer { request, send in
             responder.post { $0.respond(to: request, send) }
         }
-        var options = UnreadConnections.socketOptions
+        var options = UnreadConnections.socketOptions(bufferBytes: node.memory.socketBufferBytesMax)
         options.rejectionThreshold = .rejectingAllConnections
         options.handOff = { prefix, descriptor in
             switch responder.take().handOff?(prefix, descriptor) ?? .keep {

@@ -83,12 +83,8 @@ extension ApiKey {
     /// True for the APIs with which brokers and controllers can begin their use of a controller listener.
     fileprivate var isSentByNodesToControllers: Bool {
         switch self {
-        case .fetch, .fetchSnapshot, .vote, .beginQuorumEpoch, .endQuorumEpoch, .addRaftVoter,
-            .removeRaftVoter, .updateRaftVoter, .brokerRegistration, .brokerHeartbeat,
-            .controllerRegistration, .alterPartition, .allocateProducerIds, .assignReplicasToDirs,
-            .envelope, .createTopics:
-            true
-        default: false
+        case .addRaftVoter, .removeRaftVoter, .envelope, .createTopics: true
+        default: isInternalControllerRequest
         }
     }
 }

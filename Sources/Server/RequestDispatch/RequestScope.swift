@@ -62,10 +62,12 @@ package struct RequestScope {
 extension RequestScope {
     /// Charges the memory of `count` entries to the connection and to the node until the request completes.
     package func charge(entries count: Int) {
-        // The connection releases the request's charge with the response, so increase both charges or neither.
-        guard count > RequestEntryLimits.unchargedMax, let connection else { return }
-        connection.inFlightBytes += context.raiseEntryBytes(
-            to: count * RequestEntryLimits.memoryPerEntry)
+        guard count > RequestEntryLimits.unchargedMax else { return }
+        // The connection releases the request's charge with the response, so increase both charges or neither. The
+        // request inside an Envelope has no connection, and only its budget is charged.
+        guard connection != nil || context.isForwarded else { return }
+        let added = context.raiseEntryBytes(to: count * RequestEntryLimits.memoryPerEntry)
+        connection?.inFlightBytes += added
     }
 
     /// Returns `entries` with each key limited to its first `RequestEntryLimits.repeatsMax` occurrences.

@@ -20,6 +20,9 @@ extension Shard: MetadataListener {
         if delta.changedQuotas || placement.mustReconcile {
             context.hasRequestQuotas = next.hasQuota(.requestPercentage)
         }
+        if !delta.brokers.isEmpty || placement.mustReconcile {
+            replicaManager.brokerRegistrationsChanged()
+        }
         guard placement.resolveDuplicateLogs() else { return }
         if context.index == 0,
             placement.mustReconcile

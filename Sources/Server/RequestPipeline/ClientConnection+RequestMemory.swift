@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Ports
 internal import ServerCore
+package import Wire
 
 /// The admission of a connection's requests to a `RequestBudget`.
 extension ClientConnection {
@@ -22,10 +23,17 @@ extension ClientConnection {
             ? server.context.node.peerReserve(isVerified: identity.isVerifiedFollower) : nil
     }
 
-    /// The budget to which this connection's requests are charged, or nil on a controller listener.
-    var requestBudget: RequestBudget? {
-        guard let clientBudget = server.budget else { return nil }
-        return peerReserve?.requests ?? clientBudget
+    /// Returns the budget to which the request in `frame` is charged.
+    ///
+    /// On a controller listener the API selects the budget, because a broker sends both its own requests and the
+    /// requests of its clients.
+    func requestBudget(for frame: SharedBytes) -> RequestBudget {
+        guard server.listener.kind == .controller else {
+            return peerReserve?.requests ?? server.budget
+        }
+        let isInternal =
+            frame.count >= 2 && ApiKey(rawValue: frame.integer(at: 0)).isInternalControllerRequest
+        return isInternal ? server.context.node.controllerPeerRequestBudget : server.budget
     }
 
     /// Returns a copy of `frame` if the frame may be a slice of the loop's read buffer.
@@ -36,21 +44,23 @@ extension ClientConnection {
     /// Returns true if the budget allows the request in `frame` to start.
     func hasRequestMemory(for frame: SharedBytes, inFlight: Int) -> Bool {
         (frame.count <= Self.smallRequestBytesMax && inFlight < Self.smallRequestsMax)
-            || requestBudget?.isFull != true
+            || !requestBudget(for: frame).isFull
     }
 
     /// Returns true if the budgets allow the connection to read. Otherwise queues the connection for memory.
     ///
-    /// The connection of another node is read even if its budget is full, so that its small requests can start.
+    /// The connection of another node is read even if its budget is full, so that its small requests can start. So is
+    /// every connection to a controller listener, because only a complete request shows which budget applies.
     func hasMemoryToRead() -> Bool {
         if partialFrame?.isCharged == true { return true }
-        return (mayBeFromNode || !waitForRequestMemory()) && admitPartialFrame()
+        let readsWhileFull = mayBeFromNode || server.listener.kind == .controller
+        return (readsWhileFull || !waitForMemory(in: server.budget)) && admitPartialFrame()
     }
 
     /// Queues the connection for memory and returns true, or returns false if the budget has memory now.
-    func waitForRequestMemory() -> Bool {
+    func waitForMemory(in budget: RequestBudget) -> Bool {
         guard !isWaitingForMemory else { return true }
-        guard !isClosed, let budget = requestBudget, budget.isFull else { return false }
+        guard !isClosed, budget.isFull else { return false }
         let bound = LoopBound(self, on: connection.loop)
         isWaitingForMemory = budget.enqueueWaiter {
             bound.post { client in
@@ -70,5 +80,18 @@ extension ClientConnection {
         if !isWaitingForMemory, partialFrame?.state != .waiting { identity.slot = nil }
         partialFrameCompleted()
         releaseCompletedFrame()
+    }
+}
+
+extension ApiKey {
+    /// True for the APIs with which the quorum and the brokers use a controller on their own behalf.
+    package var isInternalControllerRequest: Bool {
+        switch self {
+        case .fetch, .fetchSnapshot, .vote, .beginQuorumEpoch, .endQuorumEpoch, .updateRaftVoter,
+            .brokerRegistration, .brokerHeartbeat, .controllerRegistration, .alterPartition,
+            .allocateProducerIds, .assignReplicasToDirs:
+            true
+        default: false
+        }
     }
 }

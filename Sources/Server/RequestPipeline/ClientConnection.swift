@@ -337,7 +337,8 @@ package final class ClientConnection: ConnectionHandler {
         if heldFrames.isEmpty {
             releaseCompletedFrame()
         } else if canStartRequest,
-            hasRequestMemory(for: heldFrames[0], inFlight: slots.count) || !waitForRequestMemory()
+            hasRequestMemory(for: heldFrames[0], inFlight: slots.count)
+                || !waitForMemory(in: requestBudget(for: heldFrames[0]))
         {
             scheduleResume()
         }

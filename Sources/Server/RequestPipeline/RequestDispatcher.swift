@@ -26,8 +26,9 @@ package final class RequestDispatcher {
     let metrics: NetworkMetrics
     let listenerMetrics: ListenerMetrics
     let dispatcher: any RequestHandler
-    /// The budget for requests in flight. Nil on controller listeners, because other requests wait for the controller.
-    let budget: RequestBudget?
+    /// The budget for the clients' requests in flight. Broker and controller listeners have separate budgets, because a
+    /// broker's requests wait for the controller.
+    let budget: RequestBudget
     /// The memory budget for partially received requests. Broker and controller listeners have separate budgets.
     let partialFrameBudget: RequestBudget
     /// True if requests are copied out of the loop's read buffer, so that a small delayed request does not retain it.
@@ -45,7 +46,9 @@ package final class RequestDispatcher {
         context = connectionManager.context
         metrics = context.metrics.network
         listenerMetrics = metrics.listener(listener.name)
-        budget = listener.kind == .broker ? context.node.requestBudget : nil
+        budget =
+            listener.kind == .broker
+            ? context.node.requestBudget : context.node.controllerRequestBudget
         partialFrameBudget =
             listener.kind == .broker
             ? context.node.partialFrameBudget : context.node.controllerPartialFrameBudget
@@ -79,7 +82,8 @@ package final class RequestDispatcher {
             peer: connection.peer, principal: principal,
             isTokenAuthenticated: connection.identity.isTokenAuthenticated,
             receivedAt: context.loop.now,
-            origin: origin, budget: connection.requestBudget, responseBudget: responseBudget,
+            origin: origin, budget: connection.requestBudget(for: frame),
+            responseBudget: responseBudget,
             reservation: reservation, quota: quota)
         guard let quota else { return try dispatcher.dispatch(request, connection: connection) }
         try quota.measureDispatch { () throws(RequestError) in

@@ -30,9 +30,13 @@ extension Controller {
     /// Starts, replaces or cancels reassignments, each independently. A reassignment completes when the leader reports
     /// through `alterPartitions` that the new replicas are in sync.
     ///
-    /// - Parameter mayChangeFactor: Whether a reassignment may change the replication factor.
+    /// - Parameters:
+    ///   - mayChangeFactor: Whether a reassignment may change the replication factor.
+    ///   - admitReplicas: Receives the brokers that gain a replica through a valid reassignment, and throws to reject
+    ///     that reassignment.
     public func reassign(
-        _ requests: [ReassignmentRequest], mayChangeFactor: Bool
+        _ requests: [ReassignmentRequest], mayChangeFactor: Bool,
+        admitReplicas: ([BrokerID]) throws(ControllerError) -> Void = { _ in }
     ) -> ControllerResult<[ReassignmentResult]> {
         var draft = draft
         let named = DuplicateDetector(requests.map(\.partition))
@@ -47,7 +51,7 @@ extension Controller {
                     throw ControllerError(
                         .policyViolation, "Excessively large number of partitions per request.")
                 }
-                try apply(request, mayChangeFactor: mayChangeFactor, in: &draft)
+                try apply(request, mayChangeFactor: mayChangeFactor, admitReplicas, in: &draft)
             } catch {
                 failure = error
             }
@@ -57,7 +61,8 @@ extension Controller {
     }
 
     private func apply(
-        _ request: ReassignmentRequest, mayChangeFactor: Bool, in draft: inout MetadataDraft
+        _ request: ReassignmentRequest, mayChangeFactor: Bool,
+        _ admitReplicas: ([BrokerID]) throws(ControllerError) -> Void, in draft: inout MetadataDraft
     ) throws(ControllerError) {
         let name = request.partition
         guard let topic = draft.image.topic(named: name.topic) else {
@@ -74,6 +79,7 @@ extension Controller {
         if let target = request.target {
             try startReassignment(
                 target, of: partition, mayChangeFactor: mayChangeFactor, &change, draft)
+            try admitReplicas(target.filter { !partition.replicas.contains($0) })
         } else {
             try cancelReassignment(partition, name, &change, draft)
         }

@@ -30,6 +30,17 @@ struct MemoryPlanTests {
         #expect(plan.requestSizeMax >= 2 << 20 && plan.decompressedBytesMax >= 2 << 20)
     }
 
+    @Test(arguments: [24 << 20, 96 << 20, 384 << 20, 767 << 20])
+    func
+        `the connections of a small node fit into a third of its limit together with their socket buffers`(
+            limit: Int
+        ) throws
+    {
+        let plan = MemoryPlan(limit: limit, chargesSocketBuffers: true)
+        let bytes = MemoryPlan.bytesPerConnection + 4 * (try #require(plan.socketBufferBytes))
+        #expect(plan.connectionsMax * bytes <= limit / 3 && plan.connectionsMax > 80)
+    }
+
     @Test func `a connection counts towards its limit until its slot is released`() {
         let counter = ConnectionCounter()
         var slot = counter.acquire(limit: 1)

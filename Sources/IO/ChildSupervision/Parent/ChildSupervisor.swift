@@ -79,11 +79,13 @@ public final class ChildSupervisor: SchemaDirectory {
     }
 
     /// Binds a port whose connections all belong to one service, and returns the port.
-    public func listen(for service: ChildService, host: String, port: UInt16) throws(NetworkError)
+    public func listen(
+        for service: ChildService, host: String, port: UInt16, socketBufferBytes: Int? = nil
+    ) throws(NetworkError)
         -> UInt16
     {
         let unread = LoopBound(UnreadConnections(connectionsMax: 1_024), on: loop)
-        var options = UnreadConnections.socketOptions
+        var options = UnreadConnections.socketOptions(bufferBytes: socketBufferBytes)
         options.rejectionThreshold = .rejectingClients
         options.handOff = { [self] _, descriptor in
             handOff(descriptor, to: service)

@@ -12,9 +12,13 @@ public final class UnreadConnections: ConnectionHandler {
     ///   clients can neither keep other clients out nor take the file descriptors that Kafka clients need.
     public init(connectionsMax: Int) { self.connectionsMax = connectionsMax }
 
-    /// The options of the listener. The caller must set `handOff`.
-    public static var socketOptions: SocketOptions {
-        SocketOptions(framing: .none, backlog: 4_096, idleTimeout: .seconds(30))
+    /// Returns the options of the listener. The caller must set `handOff`.
+    ///
+    /// - Parameter bufferBytes: The size of the kernel's send and receive buffers, or nil for automatic tuning.
+    public static func socketOptions(bufferBytes: Int?) -> SocketOptions {
+        SocketOptions(
+            framing: .none, sendBufferBytes: bufferBytes ?? 0, receiveBufferBytes: bufferBytes ?? 0,
+            backlog: 4_096, idleTimeout: .seconds(30))
     }
 
     /// Returns the handler of a new connection.

@@ -18,7 +18,8 @@ internal import WireMessages
 enum DeletedTopicsHandler {
     static func handle(
         _ command: DeletedTopicsCommand, _ driver: ControllerDriver, _ access: RequestAuthorizer?,
-        _ quota: ControllerMutationQuota?, completion: @escaping (DeletedTopicsResult) -> Void
+        _ quota: ControllerMutationQuota?, node: Node? = nil,
+        completion: @escaping (DeletedTopicsResult) -> Void
     ) {
         let id = TopicID(command.topicID)
         let date = driver.loop.wallTime
@@ -34,12 +35,18 @@ enum DeletedTopicsHandler {
                 let request = TopicUndeletion(
                     id: id, newName: command.newName.isEmpty ? nil : command.newName,
                     allowsDataLoss: command.allowsDataLoss)
-                let result = try controller.undeleteTopic(
-                    request, at: date,
-                    validate: { (old, new) throws(ControllerError) in
-                        try checkUndeletion(of: old, as: new, access)
-                    }, isWithinQuota: quota.allows)
-                return ControllerResult(result.records, DeletedTopicsResult())
+                var memory = PartitionMemoryCheck(
+                    on: node, image: controller.image, newTopics: [command.newName])
+                do throws(ControllerError) {
+                    let result = try controller.undeleteTopic(
+                        request, at: date,
+                        validate: { (old, new) throws(ControllerError) in
+                            try checkUndeletion(of: old, as: new, access)
+                        }, isWithinQuota: { memory.allows($0, quota: quota) })
+                    return ControllerResult(result.records, DeletedTopicsResult())
+                } catch {
+                    throw memory.lastRejection ?? error
+                }
             case .purge:
                 let result = try controller.purgeDeletedTopic(id) {
                     access?.authorize(.delete, .topic, $0) != false && access.canSee(.topic, $0)

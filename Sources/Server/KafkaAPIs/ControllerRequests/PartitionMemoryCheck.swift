@@ -1,5 +1,6 @@
 internal import Configuration
 internal import Controller
+internal import InternalRecords
 internal import Metadata
 internal import Model
 internal import ServerCore
@@ -31,6 +32,8 @@ struct PartitionMemoryCheck {
     private var budgets: [Budget] = []
     /// The number of topics that each accepted entry of the request adds.
     private let topicsPerEntry: Int
+    /// The replicas of each partition that is being undeleted. These partitions are not in the image yet.
+    private var restoringPartitions: [[BrokerID]] = []
     private var existingPartitions = 0
     /// The number of existing replicas on each broker, or nil until `countReplicas` has been called.
     private var replicaCounts: [BrokerID: Int]?
@@ -41,7 +44,7 @@ struct PartitionMemoryCheck {
 
     /// - Parameters:
     ///   - node: The controller's node, or nil to check only the brokers.
-    ///   - newTopics: The names of the topics that the request creates. Empty for a CreatePartitions request.
+    ///   - newTopics: The names of the topics that the request creates. Empty for other requests.
     init(on node: Node?, image: MetadataImage, newTopics: [Identifier] = []) {
         self.image = image
         topicsPerEntry = newTopics.isEmpty ? 0 : 1
@@ -49,9 +52,8 @@ struct PartitionMemoryCheck {
         let isInternal = !newTopics.isEmpty && newTopics.allSatisfy { InternalTopics.contains($0) }
         let sixteenths = isInternal ? 9 : 8
         for broker in image.allBrokers {
-            guard let feature = broker.features.first(where: { $0.name == MemoryLimitFeature.name })
-            else { continue }
-            let bytes = MemoryLimitFeature.limit(of: feature.levels) / 16 * sixteenths
+            guard let limit = MemoryLimitFeature.limit(of: broker) else { continue }
+            let bytes = limit / 16 * sixteenths
             budgets.append(
                 Budget(nodeID: broker.id, bytes: bytes, bytesPerReplica: Self.bytesPerReplica))
         }
@@ -61,7 +63,9 @@ struct PartitionMemoryCheck {
                 Budget(nodeID: nodeID, bytes: limit / 16 * sixteenths, bytesPerReplica: 0))
         }
         guard !budgets.isEmpty else { return }
-        var partitionCount = 0
+        restoringPartitions = image.restoringTopics.flatMap { $0.layout()?.partitions ?? [] }
+            .map { $0.replicas.map { BrokerID($0) } }
+        var partitionCount = restoringPartitions.count
         image.forEachTopic { partitionCount += $0.partitionCount }
         existingPartitions = partitionCount
     }
@@ -91,15 +95,39 @@ struct PartitionMemoryCheck {
         return true
     }
 
+    /// Charges one replica of an existing partition to each of `brokers`.
+    ///
+    /// - Throws: POLICY_VIOLATION if one of the brokers has no memory for the replica. Nothing is charged then.
+    mutating func admitReplicas(on brokers: [BrokerID]) throws(ControllerError) {
+        let affected = budgets.filter { $0.bytesPerReplica > 0 && brokers.contains($0.nodeID) }
+        guard !affected.isEmpty else { return }
+        if replicaCounts == nil { countReplicas() }
+        if let full = affected.first(where: { freeBytes(in: $0) < $0.bytesPerReplica }) {
+            throw ControllerError(
+                .policyViolation,
+                "Unable to add a replica to broker \(full.nodeID.rawValue), because its memory limit allows no "
+                    + "more replicas. Choose another broker, move replicas away from it, or raise its memory limit."
+            )
+        }
+        for budget in affected { replicaCounts?[budget.nodeID, default: 0] += 1 }
+    }
+
+    /// The error for the most recent entry that `allows` rejected, or nil if the quota caused that rejection.
+    var lastRejection: ControllerError? { rejections.last ?? nil }
+
     /// Returns the number of partitions that the next entry of the request may add. Until the replicas have been
     /// counted, the result is a lower bound.
     private func freePartitions(in budget: Budget) -> Int {
+        freeBytes(in: budget) / (Self.bytesPerPartition + budget.bytesPerReplica)
+    }
+
+    private func freeBytes(in budget: Budget) -> Int {
         let topics = image.topicCount + acceptedTopics + topicsPerEntry
         let existingReplicas = replicaCounts.map { $0[budget.nodeID] ?? 0 } ?? existingPartitions
         var freeBytes = budget.bytes - topics * Self.bytesPerTopic
         freeBytes -= (existingPartitions + acceptedPartitions) * Self.bytesPerPartition
         freeBytes -= (existingReplicas + acceptedPartitions) * budget.bytesPerReplica
-        return max(freeBytes, 0) / (Self.bytesPerPartition + budget.bytesPerReplica)
+        return max(freeBytes, 0)
     }
 
     /// Counts the replicas of each broker. This method visits every partition, so it is called only near a limit.
@@ -108,6 +136,7 @@ struct PartitionMemoryCheck {
         image.forEachPartition { _, _, partition in
             for replica in partition.replicas { counts[replica, default: 0] += 1 }
         }
+        for replica in restoringPartitions.joined() { counts[replica, default: 0] += 1 }
         replicaCounts = counts
     }
 

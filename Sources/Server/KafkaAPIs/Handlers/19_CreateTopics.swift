@@ -26,14 +26,12 @@ enum CreateTopicsHandler {
         }
     }
 
-    /// Forwards the request to the active controller. The result for each topic lists all its configs, even if the
-    /// request only validates. A node with a memory limit charges these results to its request budget.
-    @Sendable static func forward(_ request: CreateTopicsRequest, _ scope: RequestScope) {
-        if scope.shard.context.node.memory.limit != nil {
-            let weight = PartitionMemoryCheck.bytesPerTopic / RequestEntryLimits.memoryPerEntry
-            scope.charge(entries: request.topics.count * weight)
-        }
-        scope.forward()
+    /// Charges the results to the request budget, if the node has a memory limit. The result for each topic lists all
+    /// its configs, even if the request only validates.
+    static func chargeResults(of request: CreateTopicsRequest, _ scope: RequestScope) {
+        guard scope.shard.context.node.memory.limit != nil else { return }
+        let weight = PartitionMemoryCheck.bytesPerTopic / RequestEntryLimits.memoryPerEntry
+        scope.charge(entries: request.topics.count * weight)
     }
 
     static func handle(

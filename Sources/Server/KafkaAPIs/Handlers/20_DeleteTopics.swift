@@ -35,7 +35,8 @@ enum DeleteTopicsHandler {
                     return handle(
                         request, version: version, driver, access, quota, completion: completion)
                 }
-                DeletedTopicsHandler.handle(command, driver, access, quota, completion: respond)
+                DeletedTopicsHandler.handle(
+                    command, driver, access, quota, node: node, completion: respond)
             } catch {
                 respond(
                     DeletedTopicsResult(

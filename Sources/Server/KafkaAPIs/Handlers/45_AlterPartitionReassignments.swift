@@ -21,7 +21,12 @@ enum AlterPartitionReassignmentsHandler {
         }
         let mayChangeFactor = request.allowReplicationFactorChange
         driver.execute(commitTimeout: Duration(timeoutMs: request.timeoutMs)) { controller, _ in
-            controller.reassign(reassignments, mayChangeFactor: mayChangeFactor)
+            var memory = PartitionMemoryCheck(on: nil, image: controller.image)
+            return controller.reassign(
+                reassignments, mayChangeFactor: mayChangeFactor,
+                admitReplicas: { brokers throws(ControllerError) in
+                    try memory.admitReplicas(on: brokers)
+                })
         } completion: { outcome in
             var response = AlterPartitionReassignmentsResponse()
             response.allowReplicationFactorChange = mayChangeFactor

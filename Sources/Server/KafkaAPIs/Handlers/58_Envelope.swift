@@ -51,6 +51,7 @@ enum EnvelopeHandler {
                 response.responseData = data
                 outer.respond(response)
             },
+            budget: scope.shard.context.node.controllerRequestBudget,
             responseBudget: scope.shard.context.node.controllerResponseBudget)
         let shard = scope.shard
         do throws(RequestError) {

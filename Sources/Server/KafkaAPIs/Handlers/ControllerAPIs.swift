@@ -33,7 +33,10 @@ enum ControllerAPIs {
     private static let forwarded: [APIEntry] = [
         adminEntry(
             .createTopics, 2...7, by: CreateTopicsHandler.handler,
-            forward: CreateTopicsHandler.forward),
+            localResponse: { request, scope in
+                CreateTopicsHandler.chargeResults(of: request, scope)
+                return nil
+            }),
         adminEntry(.deleteTopics, 1...6, by: DeleteTopicsHandler.handler),
         adminEntry(
             .alterConfigs, 0...2, by: AlterConfigsHandler.handler,

@@ -155,6 +155,9 @@ extension Partition {
         _ batch: RecordBatchView, epoch: LeaderEpoch, origin: AppendOrigin, mustStartAtZero: Bool,
         isProducerAdmitted: Bool = false
     ) -> AppendOutcome {
+        if batch.bytes.count > replicaManager.followerMemory.batchBytesMax, origin == .client {
+            return .rejected(rejectionOfLargeBatch())
+        }
         if batch.header.baseSequence == 0, origin == .client, isFromNewProducer(batch),
             let rejection = rejectionOfNewProducer()
         {
@@ -197,17 +200,31 @@ extension Partition {
         batch.hasProducerID && log.producers?.entry(batch.header.producerID) == nil
     }
 
-    /// Returns a retriable error if the node has no memory for the state of another producer (decision 0152).
+    private func rejectionOfLargeBatch() -> ProducePartitionResult {
+        .failure(
+            .messageTooLarge,
+            "The broker with the lowest memory limit can replicate batches of at most "
+                + "\(replicaManager.followerMemory.batchBytesMax) bytes. Send smaller batches, or raise that limit."
+        )
+    }
+
+    /// Returns true if a broker with less memory than this node can store another producer ID (decision 0160).
+    private func followersAdmitNewProducer() -> Bool {
+        let partitions = replicaManager.partitions
+        return replicaManager.followerMemory.admitProducer(at: context.loop.now) {
+            partitions.values.reduce(0) { $0 + ($1.log.producers?.count ?? 0) }
+        }
+    }
+
+    /// Returns a retriable error if a broker has no memory for the state of another producer (decision 0152).
     private func rejectionOfNewProducer() -> ProducePartitionResult? {
         let memory = context.node.memory
-        guard let limit = memory.limit else { return nil }
-        // The producer table doubles its capacity in one step, and a snapshot copies the table. Both allocations must
-        // fit between the threshold for state and the limit, so a partition may have one producer per KiB of the limit.
-        guard log.producers?.count ?? 0 >= limit >> 10 || memory.isStateMemoryExhausted() else {
-            return nil
-        }
+        guard
+            log.producers?.count ?? 0 >= memory.producersMax || memory.isStateMemoryExhausted()
+                || !followersAdmitNewProducer()
+        else { return nil }
         let message =
-            "The broker's memory limit does not allow the state of a new producer. Reuse "
+            "A broker's memory limit does not allow the state of a new producer. Reuse "
             + "producers, lower producer.id.expiration.ms, or raise the memory limit."
         context.metrics.network.limitReached(.stateMemory)
         context.node.log.write(

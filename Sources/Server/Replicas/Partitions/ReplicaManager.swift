@@ -19,6 +19,7 @@ package final class ReplicaManager {
     /// The number of searches by timestamp that are waiting for a background thread.
     var backgroundSearches = 0
     var appendWorkBudget = AppendWorkBudget()
+    var followerMemory = FollowerMemoryCheck()
     /// The bytes of records that the current read may still copy into its response.
     var copyAllowance = ReplicaManager.copiedBytesMax
     var tailBatchCache = TailBatchCache()
@@ -64,6 +65,11 @@ package final class ReplicaManager {
 
     /// All partitions sorted by name, for code that must not depend on hash order.
     var partitionsInOrder: [Partition] { partitions.values.sorted { $0.name < $1.name } }
+
+    /// Reads the memory limits of the registered brokers from the current metadata image.
+    package func brokerRegistrationsChanged() {
+        followerMemory = FollowerMemoryCheck(of: context.node, image: context.image)
+    }
 
     // MARK: ISR changes
 

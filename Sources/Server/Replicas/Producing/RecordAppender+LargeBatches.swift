@@ -60,7 +60,8 @@ extension RecordAppender {
         validationQueue.setValidating(true, part.key)
         var limited = partition.settings.validation(produceVersion: batch.version)
         limited.maxDecompressedBytes = min(
-            limited.maxDecompressedBytes, context.node.memory.decompressedBytesMax)
+            limited.maxDecompressedBytes, context.node.memory.decompressedBytesMax,
+            partition.replicaManager.followerMemory.plan.decompressedBytesMax)
         let rules = limited
         let schemas = partition.settings.schemas
         let (now, me, node) = (

@@ -23,7 +23,13 @@ public struct MemoryPlan: Sendable {
     /// Returns true if the process uses more than `stateThresholdBytes`. The executable supplies the measurement.
     public var isStateMemoryExhausted: @Sendable () -> Bool = { false }
 
-    public init(limit: Int?) { self.limit = limit.map { max($0, Self.limitMin) } }
+    /// True if the kernel's socket buffers count towards the limit, as they do with cgroup v2.
+    private let chargesSocketBuffers: Bool
+
+    public init(limit: Int?, chargesSocketBuffers: Bool = false) {
+        self.limit = limit.map { max($0, Self.limitMin) }
+        self.chargesSocketBuffers = chargesSocketBuffers
+    }
 
     /// Returns the limit divided by `divisor`, but at most `maximum`.
     private func share(_ divisor: Int, atMost maximum: Int = .max) -> Int {
@@ -40,11 +46,19 @@ public struct MemoryPlan: Sendable {
     public var dataLoopsMax: Int { max(share(48) >> 20, 2) }
 
     /// The largest number of connections to the broker listeners, unless `max.connections` is set.
-    public var connectionsMax: Int { limit == nil ? .max : share(3) / Self.bytesPerConnection }
+    public var connectionsMax: Int {
+        // A connection has two buffers, and the kernel doubles the requested size of each buffer.
+        let kernelBytes = 4 * (socketBufferBytesMax ?? 0)
+        return limit == nil ? .max : share(3) / (Self.bytesPerConnection + kernelBytes)
+    }
 
-    /// The size of the kernel's send and receive buffers of a connection, or nil for the configured size. With cgroup
-    /// v2, these buffers count towards the limit.
-    public var socketBufferBytes: Int? { isSmall ? 64 << 10 : nil }
+    /// The default size of the kernel's send and receive buffers of a connection, or nil for automatic tuning.
+    public var socketBufferBytes: Int? { socketBufferBytesMax ?? (isSmall ? 64 << 10 : nil) }
+
+    /// The largest size of a socket buffer, or nil if the socket buffers are not part of this plan (decision 0160).
+    public var socketBufferBytesMax: Int? {
+        isSmall && chargesSocketBuffers ? max(share(6_144, atMost: 64 << 10), 16 << 10) : nil
+    }
 
     /// The budget for the clients' requests in flight. Partly received requests have a second budget of this size.
     public var requestBytes: Int { share(16, atMost: RequestBudget.defaultLimit) }
@@ -81,6 +95,10 @@ public struct MemoryPlan: Sendable {
 
     /// The largest decompressed size that a data loop validates itself.
     public var inlineDecompressedBytesMax: Int { share(96) }
+
+    /// The largest number of producer IDs in one partition. The producer table doubles its capacity in one step, and a
+    /// snapshot copies the table. Both allocations must fit between the threshold for state and the limit.
+    public var producersMax: Int { share(1 << 10) }
 
     /// The budget for the offset maps of the log cleaner.
     public var cleanerBytes: Int { share(32) }

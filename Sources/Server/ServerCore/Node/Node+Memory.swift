@@ -7,11 +7,12 @@ extension Node {
     /// The size of the largest request: `socket.request.max.bytes`, unless the memory limit requires a smaller size.
     public var requestSizeMax: Int { min(configuration.requestMaxBytes, memory.requestSizeMax) }
 
-    /// Returns the size of a socket buffer: the value of `setting` if it is positive, and otherwise the size from the
-    /// memory plan.
+    /// Returns the size of a socket buffer: the value of `setting` if it is positive and the memory plan allows it, and
+    /// otherwise the size from the memory plan.
     public func socketBufferBytes(_ setting: String) -> Int {
         let configured = configuration.settings.int(setting)
-        return configured > 0 ? configured : memory.socketBufferBytes ?? configured
+        guard configured > 0 else { return memory.socketBufferBytes ?? configured }
+        return min(configured, memory.socketBufferBytesMax ?? .max)
     }
 
     /// Returns the reserve of the followers that have sent their current broker epoch, or the reserve of all other
@@ -42,6 +43,8 @@ extension Node {
             ("socket.request.max.bytes", memory.requestSizeMax),
             ("log.cleaner.dedupe.buffer.size", memory.cleanerBytes),
             ("replica.fetch.response.max.bytes", memory.replicaFetchBytes),
+            ("socket.send.buffer.bytes", memory.socketBufferBytesMax ?? .max),
+            ("socket.receive.buffer.bytes", memory.socketBufferBytesMax ?? .max),
         ]
         for (name, planned) in lowered where isSetInFile(name, above: planned) {
             warn(

@@ -55,6 +55,11 @@ public final class Node: Sendable {
     public let requestBudget: RequestBudget
     /// The memory budget for requests that are still being received. It has the same size as `requestBudget`.
     public let partialFrameBudget: RequestBudget
+    /// The budget for admin requests in flight on controller listeners, including the requests that brokers forward.
+    public let controllerRequestBudget: RequestBudget
+    /// The budget for the requests of the quorum and of the brokers themselves on controller listeners. It is separate,
+    /// because an admin request waits for the quorum.
+    public let controllerPeerRequestBudget: RequestBudget
     /// The budget for large incomplete frames on controller listeners.
     public let controllerPartialFrameBudget: RequestBudget
     /// The budget for the other incomplete frames on controller listeners, so that large frames cannot delay them.
@@ -130,7 +135,9 @@ public final class Node: Sendable {
         requestBudget = RequestBudget(
             limit: bytesMax > 0 ? bytesMax : max(memory.requestBytes, requestSizeMax))
         partialFrameBudget = RequestBudget(limit: requestBudget.limit)
-        controllerPartialFrameBudget = RequestBudget(limit: requestBudget.limit / 2)
+        controllerRequestBudget = RequestBudget(limit: max(requestBudget.limit / 2, 1))
+        controllerPeerRequestBudget = RequestBudget(limit: memory.peerRequestBytes)
+        controllerPartialFrameBudget = RequestBudget(limit: controllerRequestBudget.limit)
         controllerSmallFrameBudget = RequestBudget(limit: memory.peerRequestBytes)
         followerReserve = PeerReserve(requestBytes: memory.peerRequestBytes)
         unverifiedPeerReserve = PeerReserve(requestBytes: memory.peerRequestBytes)
