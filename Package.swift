@@ -137,7 +137,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ConnectFormats", uses: "ConnectAPI", "RegistryClient", "TimeFormats", for: .speed),
         module("ConnectorKit", uses: "ConnectAPI", "HTTPClient"),
         module("ConnectCore", uses: "ClientRuntime", "ConnectAPI", "HTTP"),
-        module("ConnectWorker", uses: "ClientSetup", "ConnectCore", "HTTPServer"),
+        module("ConnectWorker", uses: "ClientSetup", "ConnectCore", "HTTPServer", "SchemaFormats"),
         module("ConnectHTTP", uses: "ConnectFormats", "ConnectorKit"),
         module("ConnectFiles", uses: "ConnectFormats", "ConnectorKit", "ObjectStore"),
         module("ConnectDatabase", uses: "ConnectFormats", "ConnectorKit", "SQLClient", for: .speed),

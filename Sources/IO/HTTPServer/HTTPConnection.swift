@@ -24,6 +24,10 @@ internal import Ports
         case closed
     }
 
+    /// How often the server checks whether the client of a running handler has disconnected. The library does not watch
+    /// a suspended connection.
+    private static let disconnectCheckInterval = Duration.milliseconds(250)
+
     // SAFETY: The library's connection is valid until `closed` is called, and is not used afterwards.
     private let handle: OpaquePointer
     private let daemon: HTTPDaemon
@@ -141,13 +145,25 @@ internal import Ports
         state = .handling
         suspend()
         let (connection, number) = (LoopBound(self, on: daemon.loop), requestCount)
+        let cancellation = request.cancellation
         setDeadline(after: daemon.limits.handlerTimeout) {
+            cancellation.cancel()
             $0.respond($0.rejection(503, "The request timed out."), toRequest: number)
         }
+        cancelOnDisconnect(cancellation, ofRequest: number)
         daemon.handler(request) { response in
             connection.post { $0.respond(response, toRequest: number) }
         }
         return true
+    }
+
+    private func cancelOnDisconnect(_ cancellation: RequestCancellation, ofRequest number: Int) {
+        daemon.loop.scheduleTimer(at: daemon.loop.now + Self.disconnectCheckInterval) {
+            [weak self] in
+            guard let self, case .handling = state, number == requestCount else { return }
+            guard unsafe chttpd_has_peer_closed(handle) == 0 else { return cancellation.cancel() }
+            cancelOnDisconnect(cancellation, ofRequest: number)
+        }
     }
 
     // MARK: Responses

@@ -1,3 +1,4 @@
+#define _GNU_SOURCE
 #include "cmicrohttp.h"
 
 #include <dlfcn.h>
@@ -6,6 +7,7 @@
 #include <microhttpd.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -239,6 +241,11 @@ void chttpd_resume(chttpd_connection *connection) { dl_MHD_resume_connection(CON
 int chttpd_is_at_end_of_input(chttpd_connection *connection) {
     char byte;
     return recv(INFO(connection, CONNECTION_FD)->connect_fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+}
+
+int chttpd_has_peer_closed(chttpd_connection *connection) {
+    struct pollfd watched = {.fd = INFO(connection, CONNECTION_FD)->connect_fd, .events = POLLRDHUP};
+    return poll(&watched, 1, 0) > 0;
 }
 
 void chttpd_disconnect(chttpd_connection *connection) {

@@ -131,6 +131,22 @@ struct ParserLimitTests {
         #expect(throws: SchemaError(SchemaCancellation.message)) { _ = try result.get() }
         _ = try parse(type, text)
     }
+
+    @Test(arguments: [
+        (SchemaType.avro, #"{"type":"array","items":"null"}"#, [0x80, 0x20, 0] as [UInt8]),
+        (.protobuf, "message M { repeated int32 a = 1; }", [0] + Array(repeating: 8, count: 2_000)),
+    ])
+    func `a decoder of records stops when its operation is cancelled`(
+        type: SchemaType, text: String, payload: [UInt8]
+    ) throws {
+        let schema = try parse(type, text)
+        let result = SchemaCancellation.withCheck({ true }) {
+            Result { try schema.decode(payload: payload[...]) }
+        }
+        let error = #expect(throws: PayloadError.self) { _ = try result.get() }
+        #expect(error?.description.contains(SchemaCancellation.message) == true)
+        _ = try schema.decode(payload: payload[...])
+    }
 }
 
 @Suite("Limits of the compatibility checks")

@@ -92,7 +92,9 @@ extension RESTAPI {
     /// Applies the transforms of `config` to `record`. Kafka has no such endpoint.
     func dryRun(_ call: Call) throws -> HTTPResponse {
         let body = try call.body()
-        let run = try TransformDryRun((body["config"] ?? .null).requireSettings(), worker: worker)
+        let run = try TransformDryRun(
+            (body["config"] ?? .null).requireSettings(), worker: worker,
+            cancellation: call.request.cancellation)
         return .json(
             JSONValue(fields: ["steps": .array(try run.steps(for: body["record"] ?? .null))]))
     }

@@ -2,6 +2,7 @@ internal import Bytes
 internal import ClientRuntime
 internal import ConnectAPI
 internal import ConnectCore
+internal import HTTP
 internal import Model
 internal import Records
 internal import TextFormats
@@ -21,8 +22,11 @@ final class TransformDryRun {
     /// The converters between the JSON of requests and responses and Connect's data model.
     private let json: (plain: any Converter, enveloped: any Converter)
     private let defaultTopic: String
+    private let cancellation: RequestCancellation
 
-    init(_ raw: JobSettings, worker: Worker) throws(ConnectError) {
+    init(_ raw: JobSettings, worker: Worker, cancellation: RequestCancellation) throws(ConnectError)
+    {
+        self.cancellation = cancellation
         let plugin = try worker.plugin(for: raw)
         let prefixes = ["key.converter", "value.converter", "header.converter"]
         let converters = try ResolvedSettings(
@@ -59,6 +63,7 @@ final class TransformDryRun {
         var steps = [step("input", nil, "read", record: try recordJSON(record))]
         for transform in pipeline.steps {
             do throws(ConnectError) {
+                guard !cancellation.isCancelled else { throw .interrupted }
                 let applies = try transform.applies(to: record)
                 guard let next = applies ? try transform.apply(to: record) : record
                 else {
@@ -117,7 +122,7 @@ final class TransformDryRun {
                 value: try bytes(sample["value"]),
                 headers: try headers.map {
                     RecordHeader(key: SharedBytes(utf8: $0.key), value: try bytes($0.value))
-                }))
+                }), isCancelled: { [cancellation] in cancellation.isCancelled })
     }
 
     private func bytes(_ value: JSONValue?) throws(RequestError) -> SharedBytes? {

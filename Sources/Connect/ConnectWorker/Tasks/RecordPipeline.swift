@@ -4,6 +4,7 @@ internal import ConnectAPI
 internal import ConnectCore
 internal import Model
 internal import Records
+internal import SchemaFormats
 
 /// The failure of one record, and the step of the pipeline at which it occurred.
 struct RecordFailure: Error {
@@ -141,7 +142,22 @@ final class RecordPipeline {
         return encoded
     }
 
-    func decode(_ consumed: ConsumerRecord) throws(RecordFailure) -> ConnectRecord {
+    /// Decodes a record with the converters. The schema converters stop soon after `isCancelled` starts to return true.
+    /// The failure is then an interruption, so the record is neither skipped nor written to the dead-letter topic.
+    func decode(_ consumed: ConsumerRecord, isCancelled: @escaping @Sendable () -> Bool)
+        throws(RecordFailure) -> ConnectRecord
+    {
+        let result = SchemaCancellation.withCheck(isCancelled) {
+            Result { () throws(RecordFailure) in try decode(consumed) }
+        }
+        if case .failure(let failure) = result, isCancelled() {
+            throw RecordFailure(
+                stage: failure.stage, className: failure.className, error: .interrupted)
+        }
+        return try result.get()
+    }
+
+    private func decode(_ consumed: ConsumerRecord) throws(RecordFailure) -> ConnectRecord {
         let topic = consumed.partition.topic.text
         var record = ConnectRecord(
             topic: topic, partition: consumed.partition.partition, value: .null,

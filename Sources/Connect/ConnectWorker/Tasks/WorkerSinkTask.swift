@@ -204,9 +204,10 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
     private func convert(_ records: [ConsumerRecord]) throws(ConnectError) -> [SinkRecord] {
         services.count(.read, records.count)
         var converted: [SinkRecord] = []
+        let isStopping: @Sendable () -> Bool = { [control] in control.interruption.isRequested }
         for consumed in records {
             let record = try errors.process(.sink(consumed)) { () throws(RecordFailure) in
-                try pipeline.transform(pipeline.decode(consumed))
+                try pipeline.transform(pipeline.decode(consumed, isCancelled: isStopping))
             }
             guard let record else { continue }
             converted.append(

@@ -14,6 +14,8 @@ public struct HTTPRequest: Sendable {
     public let body: SharedBytes
     /// The client's IP address.
     public let peer: String
+    /// The server cancels a request when its client disconnects, and when the handler's time is up.
+    public let cancellation = RequestCancellation()
 
     /// Returns nil if `target` does not start with `/`, has a malformed escape, or does not decode to UTF-8. Also
     /// returns nil if the request's text exceeds a `UnicodeNormalizationBudget`, because handlers compare and hash it.

@@ -53,8 +53,8 @@ public enum RegistryDecision: Hashable, Sendable {
     ///
     /// - Parameters:
     ///   - permissions: The client's permissions as far as they are known, or nil if all requests are allowed.
-    ///   - isCancelled: Returns true once the request has timed out. The parsers and the compatibility checks call
-    ///     this function at short intervals, and the decision is then a timeout error.
+    ///   - isCancelled: Returns true once the request has timed out or its client has disconnected. The parsers and
+    ///     the compatibility checks call this function at short intervals, and the decision is then a timeout error.
     public init(
         _ request: RegistryRequest, store: SchemaStore, settings: RegistrySettings,
         permissions: TopicPermissions?, isCancelled: @escaping @Sendable () -> Bool = { false }
@@ -131,7 +131,7 @@ final class RequestHandler {
         )
     }
 
-    /// Throws if the request has timed out, so that it causes no more work.
+    /// Throws if the request has been cancelled, so that it causes no more work.
     func checkCancellation() throws(RegistryError) {
         if SchemaCancellation.isCancelled { throw .timedOut }
     }

@@ -212,7 +212,10 @@ public final class RegistryService {
         let work: @Sendable () -> Void = { [settings, responded = pending.responded] in
             let decision = RegistryDecision(
                 request, store: snapshot, settings: settings, permissions: permissions,
-                isCancelled: { responded.isSet.load(ordering: .relaxed) })
+                isCancelled: {
+                    responded.isSet.load(ordering: .relaxed)
+                        || request.http.cancellation.isCancelled
+                })
             decided.run { $0(decision) }
         }
         guard request.isExpensive else { return work() }

@@ -67,6 +67,10 @@ struct ValueBudget {
             remaining = 0
             throw ValueError("The data expands to too many values for its size.")
         }
+        if SchemaCancellation.isCancelled(spending: count, of: remaining) {
+            remaining = 0
+            throw ValueError(SchemaCancellation.message)
+        }
         remaining -= count
     }
 }

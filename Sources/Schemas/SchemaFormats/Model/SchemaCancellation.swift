@@ -1,4 +1,4 @@
-/// The cooperative cancellation of parsing, printing, comparing and validating schemas.
+/// The cooperative cancellation of parsing, printing and comparing schemas, and of decoding and validating records.
 ///
 /// These operations are synchronous, so they cannot use the cancellation of a task. A caller instead runs them inside
 /// `withCheck`, and they call the check at short intervals. A cancelled operation throws or returns an incomplete
@@ -9,6 +9,9 @@ public enum SchemaCancellation {
     /// The error message of a cancelled operation.
     public static let message = "The operation was cancelled."
 
+    /// The number of steps of work after which a decoder of records runs the check.
+    public static let stepsPerCheck = 256
+
     /// True if the caller of the current operation no longer needs its result.
     public static var isCancelled: Bool { check?() ?? false }
 
@@ -17,6 +20,12 @@ public enum SchemaCancellation {
         _ isCancelled: @escaping @Sendable () -> Bool, _ body: () -> Result
     ) -> Result {
         $check.withValue(isCancelled, operation: body)
+    }
+
+    /// Returns true if the operation is cancelled, but runs the check only once for every `stepsPerCheck` steps. A
+    /// decoder calls this method before it subtracts `steps` from its `remaining` budget.
+    static func isCancelled(spending steps: Int, of remaining: Int) -> Bool {
+        remaining / stepsPerCheck != (remaining - steps) / stepsPerCheck && isCancelled
     }
 
     /// Throws if the current operation is cancelled.

@@ -72,6 +72,8 @@ void chttpd_suspend(chttpd_connection *connection);
 void chttpd_resume(chttpd_connection *connection);
 /// Returns nonzero if the client has closed its side of the socket, and the library has read all bytes before that.
 int chttpd_is_at_end_of_input(chttpd_connection *connection);
+/// Returns nonzero if the client has closed its side of the socket or has reset it, even if bytes are still unread.
+int chttpd_has_peer_closed(chttpd_connection *connection);
 /// Shuts the socket down, so that the library closes the connection.
 void chttpd_disconnect(chttpd_connection *connection);
 

@@ -108,6 +108,24 @@ struct HTTPServerTests {
         #expect(exchange(server, "GET /").hasPrefix("HTTP/1.1 503"))
     }
 
+    @Test func `a request is cancelled after its client has disconnected, and not before`() throws {
+        let cancellation = Mutex<RequestCancellation?>(nil)
+        let server = try serve(handler: { request, _ in
+            cancellation.withLock { $0 = request.cancellation }
+        })
+        defer { server.stop() }
+        func isCancelled() -> Bool? { cancellation.withLock { $0?.isCancelled } }
+        var client: RawClient? = RawClient(port: server.port)
+        client?.send("GET / HTTP/1.1\r\nHost: h\r\n\r\n")
+        for attempt in 0..<600 where attempt < 6 || isCancelled() == nil {
+            _ = client?.closesSoon()
+        }
+        #expect(isCancelled() == false)
+        client = nil
+        for _ in 0..<6_000 where isCancelled() != true { usleep(10_000) }
+        #expect(isCancelled() == true)
+    }
+
     @Test func `a streamed body is sent as it is written, and stopping the server ends it`() throws
     {
         let writers = Mutex<[any HTTPBodyWriter]>([])

@@ -44,13 +44,11 @@ struct Validator {
     }
 
     mutating func spend(_ steps: Int) throws(PayloadError) {
-        // The check for cancellation runs once in every 256 steps.
-        let checksCancellation = remainingSteps >> 8 != (remainingSteps - steps) >> 8
-        remainingSteps -= steps
-        if checksCancellation, SchemaCancellation.isCancelled {
+        if SchemaCancellation.isCancelled(spending: steps, of: remainingSteps) {
             remainingSteps = -1
             throw PayloadError(SchemaCancellation.message)
         }
+        remainingSteps -= steps
         guard remainingSteps >= 0 else {
             throw PayloadError("Validating the value against the schema takes too many steps.")
         }

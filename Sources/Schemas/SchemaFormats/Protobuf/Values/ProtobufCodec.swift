@@ -9,6 +9,9 @@ struct WorkBudget {
 
     /// Spends `cost` steps or bytes of output.
     mutating func spend(_ cost: Int) throws(PayloadError) {
+        if SchemaCancellation.isCancelled(spending: cost, of: remaining) {
+            throw PayloadError(SchemaCancellation.message)
+        }
         remaining -= cost
         guard remaining >= 0 else {
             throw PayloadError("The message expands to more than the size limit.")
@@ -58,6 +61,7 @@ struct ProtobufCodec {
         try WorkBudget.checkDepth(depth)
         var reader = ProtobufWireReader(bytes)
         while let (number, wire) = try reader.read({ try $0.field() }) {
+            try budget.spend(1)
             guard let field = message.field(number: number) else { continue }
             // Removing the value first keeps its storage uniquely referenced.
             var current = fields.removeValue(forKey: number)
