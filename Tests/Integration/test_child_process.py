@@ -133,13 +133,12 @@ class ChildProcessTest(unittest.TestCase):
 
 class Faults(ChildProcessTest):
     def exhaust_memory(self):
-        """Makes the console decode a small record to a large value, until the node kills the child process."""
-        item = {"type": "record", "name": "R", "fields": [{"name": "n" * 1_000, "type": "null"}]}
-        schema = self.registry.register("large-value", json.dumps({"type": "array", "items": item}))
-        self.cluster.create_topic("large")
-        # Each record is an array of 3,000 items, and decodes to 3 MB.
-        for _ in range(8):
-            self.assertIsNone(self.produce("large", b"\0" + schema.to_bytes(4, "big") + b"\xf0\x2e\0"))
+        """Makes the console fetch a batch that exceeds its memory limit, until the node kills the child process."""
+        self.registry.register("large-value", record_schema("Large"))
+        self.cluster.create_topic("large", max_message_bytes=40 * MIB)
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "message.max.bytes": 40 * MIB})
+        producer.produce("large", bytes(30 * MIB))
+        self.assertEqual(producer.flush(90), 0)
 
         def browse(_):
             with contextlib.suppress(OSError, http.client.HTTPException):
@@ -172,6 +171,38 @@ class Faults(ChildProcessTest):
             self.running_child(replacing=child)
             self.assertEqual(self.registry.ok("GET", "/subjects"), ["checked-value", "large-value"])
         self.assertIsNone(self.node.process.poll())
+
+    def test_pages_searches_and_exports_of_large_records_fit_into_a_child_with_32_mib(self):
+        self.start(child_process_memory_max_bytes=32 * MIB)
+        item = {"type": "record", "name": "R", "fields": [{"name": "n" * 1_000, "type": "null"}]}
+        schema = self.registry.register("expanding-value", json.dumps({"type": "array", "items": item}))
+        values = {
+            "escaped": [b"\1" * 60_000] * 400,
+            "documents": [b"[" + b"0," * 400_000 + b"0]"] * 8,
+            "compressed": [bytes(25 * MIB)],
+            # Each record is an array of 50,000 items, and decodes to 50 MB.
+            "expanding": [b"\0" + schema.to_bytes(4, "big") + b"\xa0\x8d\x06\0"] * 4,
+        }
+        settings = {"compression.type": "zstd", "message.max.bytes": 30 * MIB}
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, **settings})
+        for topic in values:
+            self.cluster.create_topic(topic)
+            for value in values[topic]:
+                producer.produce(topic, value)
+        self.assertEqual(producer.flush(90), 0)
+        child = self.running_child()
+
+        def read(target):
+            console = ConsoleClient(self.console.port)
+            return eventually(lambda: (status := console.send("GET", target)[0]) != 429 and status, "a free slot")
+
+        routes = "records?limit=500", "records?from=earliest&filter=value.0%3D1", "records/export?from=earliest"
+        targets = [f"/api/{route}&topic={topic}" for topic in values for route in routes for _ in range(3)]
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            self.assertEqual(set(pool.map(read, targets)), {200})
+        self.assertEqual(self.node.child(), child)
+        self.assertTrue(self.console.get("records", topic="escaped", limit=500)["records"])
+        self.assertIn("was skipped", self.console.get("records", topic="compressed")["warnings"][0])
 
     def test_a_crash_loop_backs_off_and_clients_receive_503_in_the_meantime(self):
         self.start()

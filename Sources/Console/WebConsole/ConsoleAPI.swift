@@ -28,10 +28,11 @@ final class ConsoleAPI: Sendable {
     private let http = CurlHTTPClient(
         concurrencyMax: RequestLimiter.Kind.ordinary.concurrencyMax,
         pendingMax: RequestLimiter.Kind.ordinary.concurrencyMax)
-    private let limiter = Mutex(RequestLimiter())
+    private let limiter: Mutex<RequestLimiter>
 
     init(_ settings: ConsoleSettings, log: Log) throws(ClientSetupError) {
         (self.settings, auditLog) = (settings, AuditLog(log, service: "console"))
+        limiter = Mutex(RequestLimiter(scansMax: settings.recordLimits.concurrentScans))
         thread = try ClientThread(name: "console-client") {
             log.write(.warn, "credentialRenewalFailed", peer: "", ["cause": $0])
         }
@@ -96,7 +97,7 @@ final class ConsoleAPI: Sendable {
         }
         let call = Call(
             parameters: try Parameters(request), identity: session.identity, settings: settings,
-            http: http)
+            http: http, cancellation: request.cancellation)
         switch route.effect {
         case .read: return try await limited(.ordinary, session) { try await route.run(call) }
         case .scan: return try await limited(.scan, session) { try await route.run(call) }

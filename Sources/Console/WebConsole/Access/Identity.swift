@@ -22,7 +22,9 @@ final class Identity: Sendable {
         let lastModified = settings.node.map { node -> @Sendable () async -> Instant in
             { await node.recentChanges().lastModified }
         }
-        let view = ClusterView(client, runtime: runtime, lastModified: lastModified)
+        let view = ClusterView(
+            client, runtime: runtime, recordLimits: settings.recordLimits,
+            lastModified: lastModified)
         self.view = view
         let authorization: String? =
             switch client.credentials {

@@ -20,11 +20,17 @@ struct RequestLimiter {
     /// The users of the running requests. Nil is the visitor of a cluster without authentication.
     private var running: [Kind: [Identifier?]] = [:]
 
+    private let scansMax: Int
+
+    /// - Parameter scansMax: The limit on scans, if the memory limit allows fewer scans than usual.
+    init(scansMax: Int = Kind.scan.concurrencyMax) { self.scansMax = scansMax }
+
     /// Returns false if a limit has been reached. Otherwise the caller must call `end`.
     mutating func begin(_ kind: Kind, by user: Identifier?) -> Bool {
         let users = running[kind] ?? []
-        guard users.count < kind.concurrencyMax,
-            user == nil || users.count(where: { $0 == user }) < kind.concurrencyMax / 2
+        let limit = kind == .scan ? scansMax : kind.concurrencyMax
+        guard users.count < limit,
+            user == nil || users.count(where: { $0 == user }) < limit / 2
         else { return false }
         running[kind, default: []].append(user)
         return true

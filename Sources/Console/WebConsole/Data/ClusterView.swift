@@ -27,7 +27,7 @@ package final class ClusterView: Sendable {
     /// - Parameter lastModified: Returns the time of the latest metadata change on the node that serves the console.
     ///   Nil if there is no such node.
     package init(
-        _ configuration: ClientConfiguration, runtime: ClientRuntime,
+        _ configuration: ClientConfiguration, runtime: ClientRuntime, recordLimits: RecordLimits,
         lastModified: (@Sendable () async -> Instant)?
     ) {
         func client(timeout: Duration) -> Admin {
@@ -72,7 +72,8 @@ package final class ClusterView: Sendable {
                 .compactMapValues { Int($0) }
         }
         sampler = UsageSampler(
-            background, ages: RecordAges(reader), topology: topology, groups: groups)
+            background, ages: RecordAges(reader, limits: recordLimits), topology: topology,
+            groups: groups)
     }
 
     /// Returns the topology to show, and the observed state of its brokers.

@@ -18,7 +18,7 @@ extension Call {
         var (query, topic) = try await query(limit: 50, atMost: 500)
         let follows = try parameters.choice(
             "follow", ["true": true, "false": false], default: false)
-        let decode = identity.registry?.decoding(topic: topic.name)
+        let decode = identity.registry?.decoding(topic: topic.name, for: query)
         var page = RecordPage()
         for _ in 0..<(follows ? Self.followRounds : 1) {
             if follows, case .cursor = query.start {
@@ -42,14 +42,13 @@ extension Call {
         var (query, topic) = try await query(limit: 10_000, atMost: 100_000)
         let format = try parameters.choice(
             "format", ["jsonl": RecordFormat.jsonl, "csv": .csv], default: .jsonl)
-        (query.returnedBytesMax, query.scannedBytesMax) = (
-            RecordFormat.exportBytesMax / 2, 256 << 20
-        )
+        query.limit = min(query.limit, query.limits.exportRecords)
+        (query.returnedBytesMax, query.scannedBytesMax) = (query.limits.exportBytes / 2, 256 << 20)
         query.timeLimit = .seconds(20)
         let page = try await RecordScanner.read(
             query, of: topic, using: view.reader,
-            decode: identity.registry?.decoding(topic: topic.name))
-        let (text, count) = await format.export(page.records)
+            decode: identity.registry?.decoding(topic: topic.name, for: query))
+        let (text, count) = await format.export(page.records, limits: query.limits)
         var response = HTTPResponse(
             status: 200, text: text, contentType: "application/octet-stream")
         let name = "\(PercentEncoding.encode(topic.name.text)).\(format)"
@@ -61,8 +60,14 @@ extension Call {
         return response
     }
 
+    private var emptyQuery: RecordQuery {
+        RecordQuery(
+            limits: settings.recordLimits,
+            isCancelled: { [cancellation] in cancellation.isCancelled })
+    }
+
     private func query(limit: Int64, atMost: Int64) async throws -> (RecordQuery, Topology.Topic) {
-        var query = RecordQuery()
+        var query = emptyQuery
         query.limit = Int(try parameters.optionalInteger("limit", in: 1...atMost) ?? limit)
         query.start = try start()
         query.isolation = try parameters.choice(
@@ -147,7 +152,7 @@ extension Call {
         let offset = try parameters.integer("offset", in: 0...Int64.max)
         let target = try await topic(named: try parameters.optionalName("toTopic") ?? source.name)
             .topic
-        var query = RecordQuery()
+        var query = emptyQuery
         (query.partition, query.start, query.limit) = (partition, .offset(offset), 1)
         (query.keyDecoder, query.valueDecoder) = (.raw, .raw)
         guard partition < source.partitions.count else {

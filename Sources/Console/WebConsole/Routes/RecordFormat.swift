@@ -10,13 +10,10 @@ enum RecordFormat {
     /// RFC 4180. Data that is not UTF-8 appears as base64 after the prefix `base64:`.
     case csv
 
-    static let exportBytesMax = 32 << 20
     private static let shownBytesMax = 64 << 10
     private static let shownHeadersMax = 100
     /// The limit on the shown names and values of all headers of one record.
     private static let shownHeaderBytesMax = 1 << 20
-    /// The size above which an export omits a record. Escaping can make its text six times as large.
-    private static let exportedRecordBytesMax = 8 << 20
 
     @ScanActor static func summaries(of records: [FoundRecord]) -> [JSONValue] {
         records.map { found in
@@ -91,11 +88,13 @@ enum RecordFormat {
     }
 
     /// Returns the file's contents and the number of records in it, which is less than all if they exceed a limit.
-    @ScanActor func export(_ records: [FoundRecord]) -> (text: String, count: Int) {
+    @ScanActor func export(_ records: [FoundRecord], limits: RecordLimits) -> (
+        text: String, count: Int
+    ) {
         var text = self == .csv ? "partition,offset,timestamp,key,value,headers\r\n" : ""
         var count = 0
-        for found in records where found.size <= Self.exportedRecordBytesMax {
-            guard text.utf8.count < Self.exportBytesMax else { break }
+        for found in records where found.size <= limits.exportedRecordBytes {
+            guard text.utf8.count < limits.exportBytes else { break }
             count += 1
             let record = found.record
             let headers = record.headers.map {

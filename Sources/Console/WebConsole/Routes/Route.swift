@@ -10,6 +10,7 @@ struct Call: Sendable {
     let identity: Identity
     let settings: ConsoleSettings
     let http: any HTTPTransport
+    let cancellation: RequestCancellation
 
     var view: ClusterView { identity.view }
     var admin: Admin { identity.view.admin }

@@ -4,6 +4,7 @@ internal import Platform
 internal import Records
 internal import RegistryClient
 internal import SchemaFormats
+internal import Synchronization
 internal import TextFormats
 
 /// One identity's client of the schema registry. The client blocks, so its calls run on worker threads.
@@ -69,8 +70,8 @@ final class RegistryConnection: Sendable {
     }
 
     /// Returns the decoder for one read of a topic.
-    func decoding(topic: Identifier) -> SchemaDecoding {
-        let decoder = TopicDecoder(registry: self, topic: topic)
+    func decoding(topic: Identifier, for query: RecordQuery) -> SchemaDecoding {
+        let decoder = TopicDecoder(registry: self, topic: topic, query: query)
         return { await decoder.decode($0, isKey: $1, headers: $2) }
     }
 }
@@ -79,18 +80,16 @@ final class RegistryConnection: Sendable {
 @ScanActor private final class TopicDecoder {
     private static let failuresMax = 10
     private static let lookUpsMax = 200
-    /// The limits on one key or value. A decoder needs up to several hundred bytes of memory for each byte of input.
-    private static let encodedBytesMax = 256 << 10
-    private static let decodedBytesMax = 4 << 20
 
     private let registry: RegistryConnection
     private let topic: Identifier
+    private let query: RecordQuery
     private var schemas: [SchemaIdentifier: Result<AnySchema, APIError>] = [:]
     private var failureCount = 0
     private var lastFailure: APIError?
 
-    nonisolated init(registry: RegistryConnection, topic: Identifier) {
-        (self.registry, self.topic) = (registry, topic)
+    nonisolated init(registry: RegistryConnection, topic: Identifier, query: RecordQuery) {
+        (self.registry, self.topic, self.query) = (registry, topic, query)
     }
 
     func decode(_ data: SharedBytes, isKey: Bool, headers: [RecordHeader]) async -> DecodedData? {
@@ -101,8 +100,11 @@ final class RegistryConnection: Sendable {
         else {
             return nil
         }
-        guard data.count <= Self.encodedBytesMax else {
-            return .failure("The data is too large to decode. The limit is 256 KiB.")
+        let limits = query.limits
+        guard data.count <= limits.encodedBytes else {
+            return .failure(
+                "The data is too large to decode. The limit is \(RecordLimits.text(limits.encodedBytes))."
+            )
         }
         do {
             let (identifier, payload) = try SchemaFraming.split(data.array, header: header?.array)
@@ -111,15 +113,42 @@ final class RegistryConnection: Sendable {
             ).get()
             var id: Int32?
             if case .id(let number) = identifier { id = number }
-            let text = try schema.decodeForDisplay(payload: payload).text()
-            guard text.utf8.count <= Self.decodedBytesMax else {
-                return .failure("The decoded value is too large. The limit is 4 MiB.")
+            guard let text = try json(of: payload, schema), text.utf8.count <= limits.decodedBytes
+            else {
+                return .failure(
+                    "The decoded value is too large. The limit is \(RecordLimits.text(limits.decodedBytes))."
+                )
             }
             return .json(
                 text, schemaID: id, schemaType: schema.type.rawValue, name: schema.fullName)
         } catch {
             return .failure(APIError(error).message)
         }
+    }
+
+    /// Decodes a payload to JSON text. Returns nil if the value would use too much memory, which a payload of a few
+    /// bytes can cause.
+    private func json(of payload: ArraySlice<UInt8>, _ schema: AnySchema) throws(PayloadError)
+        -> String?
+    {
+        let remainingChecks = Atomic(query.limits.decodingSteps / SchemaCancellation.stepsPerCheck)
+        let result = SchemaCancellation.withCheck({ [query] in
+            remainingChecks.subtract(1, ordering: .relaxed).newValue < 0 || query.isCancelled()
+        }) {
+            Result { () throws(PayloadError) in try schema.decodeForDisplay(payload: payload) }
+        }
+        guard remainingChecks.load(ordering: .relaxed) >= 0 else { return nil }
+        let value = try result.get()
+        return Self.stringBytes(in: value) <= query.limits.decodedBytes ? value.text() : nil
+    }
+
+    /// Returns the total size of the names and strings in a value. The value stores a repeated name only once, but its
+    /// JSON text contains every repetition.
+    private static func stringBytes(in value: JSONValue) -> Int {
+        if let members = value.members {
+            return members.reduce(0) { $0 + $1.name.utf8.count + stringBytes(in: $1.value) }
+        }
+        return value.array?.reduce(0) { $0 + stringBytes(in: $1) } ?? value.string?.utf8.count ?? 0
     }
 
     private func schema(_ identifier: SchemaIdentifier, subject: String) async -> Result<

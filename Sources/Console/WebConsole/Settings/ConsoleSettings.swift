@@ -36,7 +36,7 @@ public struct ConsoleSettings: Sendable {
     /// The time without a request after which a session ends.
     public var sessionTimeout = Duration.minutes(30)
     public var sessionsMax = 64
-    /// The memory limit of the process in bytes, which lowers the limits of the HTTP server, or nil if there is none.
+    /// The memory limit of the process in bytes, or nil if there is none. It lowers the limits on requests and records.
     public var memoryBytesMax: Int?
     /// A folder whose files take precedence over the embedded assets. It is read on every request.
     public var assetDirectory: String?
@@ -48,6 +48,8 @@ public struct ConsoleSettings: Sendable {
     public init(boundHost: String, cluster: @escaping @Sendable () async -> ClusterAccess) {
         (self.boundHost, self.cluster) = (boundHost, cluster)
     }
+
+    var recordLimits: RecordLimits { RecordLimits(memoryBytes: memoryBytesMax) }
 
     /// True if only processes on this machine can connect to the HTTP listener.
     public var isBoundToLoopback: Bool { boundHost.isLoopbackHost }

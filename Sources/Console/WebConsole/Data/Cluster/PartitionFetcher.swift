@@ -7,9 +7,6 @@ internal import WireMessages
 
 /// Reads batches of one topic from the partition leaders, without a fetch session and without waiting for new records.
 struct PartitionFetcher: Sendable {
-    /// The limit on the decompressed size of one batch.
-    static let batchBytesMax = 32 << 20
-
     let admin: Admin
     let topic: Topology.Topic
     var isolation = IsolationLevel.readUncommitted
@@ -64,7 +61,9 @@ struct PartitionFetcher: Sendable {
     }
 
     /// Returns the timestamp of the first record at or after `offset`, or nil if only transaction markers follow it.
-    func timestamp(at offset: Int64, of partition: Int32) async throws(ClientError) -> Timestamp? {
+    func timestamp(at offset: Int64, of partition: Int32, limits: RecordLimits)
+        async throws(ClientError) -> Timestamp?
+    {
         var position = offset
         // Each round skips the transaction markers in one response.
         for _ in 0..<4 {
@@ -75,7 +74,7 @@ struct PartitionFetcher: Sendable {
                 while let batch = try batches.next() {
                     position = batch.nextOffset.rawValue
                     guard !batch.isControl else { continue }
-                    var records = try batch.records(limit: Self.batchBytesMax)
+                    var records = try batch.records(limit: limits.batchBytes)
                     while let record = try records.next() {
                         if record.offset.rawValue >= offset { return record.timestamp }
                     }

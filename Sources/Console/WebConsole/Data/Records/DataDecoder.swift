@@ -46,9 +46,6 @@ package enum DataDecoder: Sendable {
 
 /// Decodes the keys and values of one topic with the decoders that a query selects.
 struct RecordDecoding: Sendable {
-    /// The limit on a record of an internal topic. Its JSON form is several times as large.
-    private static let internalRecordBytesMax = 1 << 20
-
     let topic: Identifier
     let query: RecordQuery
     /// The decoding with registered schemas, or nil if no registry is configured.
@@ -75,19 +72,21 @@ struct RecordDecoding: Sendable {
         guard let data = isKey ? record.key : record.value else { return nil }
         let decoder = isKey ? query.keyDecoder : query.valueDecoder
         guard decoder == .automatic else { return decoder.decodeFixedSize(data) }
-        if let internalTopic { return Self.decode(record, of: internalTopic, isKey: isKey) }
+        if let internalTopic { return decode(record, of: internalTopic, isKey: isKey) }
         return await schemas?(data, isKey, record.headers)
     }
 
-    private static func decode(
+    private func decode(
         _ record: Record, of topic: CoordinatorRecord.InternalTopic, isKey: Bool
     ) -> DecodedData {
         guard let key = record.key else {
             return .failure("The record has no key, so its type is unknown.")
         }
         let value = isKey ? nil : record.value
-        guard key.count + (value?.count ?? 0) <= internalRecordBytesMax else {
-            return .failure("The data is too large to decode. The limit is 1 MiB.")
+        let bytesMax = query.limits.documentBytes
+        guard key.count + (value?.count ?? 0) <= bytesMax else {
+            return .failure(
+                "The data is too large to decode. The limit is \(RecordLimits.text(bytesMax)).")
         }
         do {
             let decoded = try CoordinatorRecord(

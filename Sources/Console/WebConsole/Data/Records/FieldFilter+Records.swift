@@ -3,11 +3,8 @@ internal import Records
 internal import TextFormats
 
 extension FieldFilter {
-    /// The limit on the text of a key or value whose fields are compared. Parsing needs many times as much memory.
-    static let documentBytesMax = 1 << 20
-
-    /// Returns whether all conditions hold for a record, or nil if its key or value is too large to compare.
-    func matches(_ found: FoundRecord) -> Bool? {
+    /// Returns whether all conditions hold for a record, or nil if its key or value is larger than `bytesMax`.
+    func matches(_ found: FoundRecord, bytesMax: Int) -> Bool? {
         if reads(.headers) {
             let members = found.record.headers.map {
                 JSONValue.Member(
@@ -20,7 +17,7 @@ extension FieldFilter {
             (.value, found.record.value, found.decodedValue),
         ]
         for (root, data, decoded) in parts where reads(root) {
-            guard decoded?.json?.utf8.count ?? data?.count ?? 0 <= Self.documentBytesMax else {
+            guard decoded?.json?.utf8.count ?? data?.count ?? 0 <= bytesMax else {
                 return nil
             }
             var isAvro = false

@@ -29,12 +29,17 @@ package struct RecordQuery: Sendable {
     /// The maximum number of records to return.
     package var limit = 50
     /// The read ends once the returned records have this many bytes. Their decoded forms may have twice as many.
-    package var returnedBytesMax = 8 << 20
+    package var returnedBytesMax: Int
     /// The read ends once it has scanned this many decompressed or decoded bytes.
     package var scannedBytesMax = 16 << 20
     package var timeLimit = Duration.seconds(2)
+    let limits: RecordLimits
+    /// Returns true once the client has disconnected. The read then stops, and its result is incomplete.
+    let isCancelled: @Sendable () -> Bool
 
-    package init() {}
+    package init(limits: RecordLimits, isCancelled: @escaping @Sendable () -> Bool) {
+        (self.limits, self.isCancelled, returnedBytesMax) = (limits, isCancelled, limits.pageBytes)
+    }
 
     var isSearch: Bool { key != nil || header != nil || value != nil || filter != nil }
 }

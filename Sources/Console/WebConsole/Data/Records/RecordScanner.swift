@@ -12,7 +12,6 @@ internal import WireMessages
 
 /// Performs one `RecordQuery`, in rounds of one Fetch request to each leader.
 @ScanActor package final class RecordScanner {
-    private static let roundBytesMax = 2 << 20
     /// The number of offsets before the end that a search for the newest matches covers, in all partitions together.
     private static let recentOffsets = 20_000
     private static let warningsMax = 10
@@ -79,6 +78,7 @@ internal import WireMessages
 
     private var hasByteBudget: Bool {
         page.scannedBytes < query.scannedBytesMax && candidateBytes < 2 * query.returnedBytesMax
+            && !query.isCancelled()
     }
 
     private func run() async throws(ClientError) -> RecordPage {
@@ -101,7 +101,8 @@ internal import WireMessages
         let deadline = SystemClock.monotonic() + Self.decodingTime
         var decodedBytes = 0
         for index in page.records.indices {
-            guard decodedBytes < 2 * query.returnedBytesMax, SystemClock.monotonic() < deadline
+            guard decodedBytes < 2 * query.returnedBytesMax, SystemClock.monotonic() < deadline,
+                !query.isCancelled()
             else {
                 return warn(
                     "Some records were not decoded, because that reached a size "
@@ -166,7 +167,7 @@ internal import WireMessages
         }
         guard !pending.isEmpty else { return false }
         let fetched = await fetcher.fetch(
-            pending.map { (partitions[$0.index], $0.offset) }, atMost: Self.roundBytesMax)
+            pending.map { (partitions[$0.index], $0.offset) }, atMost: query.limits.fetchBytes)
         var all: [Candidates] = []
         let scannedBefore = page.scannedCount
         for (index, offset) in pending where hasBudget || page.scannedCount == scannedBefore {
@@ -205,9 +206,19 @@ internal import WireMessages
 
     /// Adds the matches in a batch to `found`. Returns false if a limit stopped the scan before the end of the batch.
     private func scan(_ batch: RecordBatchView, into found: inout Candidates) async -> Bool {
+        func skipBatch(_ cause: String) {
+            page.scannedBytes += query.limits.batchBytes
+            warn(
+                "The batch at offset \(batch.baseOffset.rawValue) of partition "
+                    + "\(partitions[found.index]) was skipped: \(cause).")
+        }
+        guard batch.bytes.count <= query.limits.batchBytes else {
+            skipBatch("it is larger than \(RecordLimits.text(query.limits.batchBytes))")
+            return true
+        }
         do {
             try batch.checkCRC()
-            var records = try batch.records(limit: PartitionFetcher.batchBytesMax)
+            var records = try batch.records(limit: query.limits.batchBytes)
             while let record = try records.next() {
                 page.scannedBytes += record.sizeInBytes
                 guard record.offset.rawValue >= found.next else { continue }
@@ -225,10 +236,7 @@ internal import WireMessages
                 if isEnough || !(readsClock ? hasBudget : hasByteBudget) { return false }
             }
         } catch {
-            page.scannedBytes += PartitionFetcher.batchBytesMax
-            warn(
-                "The batch at offset \(batch.baseOffset.rawValue) of partition "
-                    + "\(partitions[found.index]) was skipped: \(error).")
+            skipBatch("\(error)")
         }
         return true
     }
@@ -288,10 +296,12 @@ internal import WireMessages
 
     private func passesFilter(_ found: FoundRecord) -> Bool {
         guard let filter = query.filter else { return true }
-        if let isMatch = filter.matches(found) { return isMatch }
+        let bytesMax = query.limits.documentBytes
+        if let isMatch = filter.matches(found, bytesMax: bytesMax) { return isMatch }
         let place = "offset \(found.record.offset.rawValue) of partition \(found.partition)"
         warn(
-            "The record at \(place) was skipped: a field filter reads at most 1 MiB of a key or value."
+            "The record at \(place) was skipped: a field filter reads at most "
+                + "\(RecordLimits.text(bytesMax)) of a key or value."
         )
         return false
     }

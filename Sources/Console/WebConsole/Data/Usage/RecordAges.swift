@@ -18,12 +18,13 @@ package actor RecordAges {
     private static let denialTimeout = Duration.minutes(5)
 
     private let admin: Admin
+    private let limits: RecordLimits
     private var timestamps: [Position: Timestamp] = [:]
     private var deniedUntil: [Identifier: Instant] = [:]
     /// The number of look-ups so far that were not served from the cache.
     private(set) var fetchCount = 0
 
-    init(_ admin: Admin) { self.admin = admin }
+    init(_ admin: Admin, limits: RecordLimits) { (self.admin, self.limits) = (admin, limits) }
 
     /// Returns the age in seconds of the first record at or after each offset. The result omits a partition if the
     /// look-up failed or exceeded a limit.
@@ -60,7 +61,7 @@ package actor RecordAges {
     private func lookUp(_ position: Position, of topic: Topology.Topic) async -> Outcome {
         do {
             let time = try await PartitionFetcher(admin: admin, topic: topic)
-                .timestamp(at: position.offset, of: position.partition)
+                .timestamp(at: position.offset, of: position.partition, limits: limits)
             guard let time else { return .onlyMarkers }
             if timestamps.count >= Self.entriesMax { timestamps = [:] }
             timestamps[position] = time
