@@ -22,6 +22,7 @@ services:
       CONNECT_VALUE_CONVERTER: org.apache.kafka.connect.storage.StringConverter
       CONNECT_PLUGIN_PATH: /usr/share/java,/usr/share/confluent-hub-components
       CONNECT_LOG4J_LOGGERS: org.reflections=ERROR
+      CONNECT_FILE_CONNECTOR_DIRECTORIES: /tmp
   debezium:
     image: ${MARTLET_IMAGE}
     environment:
@@ -29,3 +30,4 @@ services:
       GROUP_ID: "1"
       CONFIG_STORAGE_TOPIC: debezium-configs
       OFFSET_STORAGE_TOPIC: debezium-offsets
+      CONNECT_FILE_CONNECTOR_DIRECTORIES: /tmp
