@@ -61,7 +61,11 @@ def all_parts(fingerprint):
         Part("core", [*stages, "core"]),
         Part("extended", [*stages, "extended"], needs_root),
         Part("containers", ["make", "docker-test", f"BINARY={BINARY}"], needs_container_engine),
-        Part("kubernetes", ["make", "kubernetes-test", f"BINARY={BINARY}"], needs_root),
+        Part(
+            "kubernetes",
+            ["make", "kubernetes-test", f"BINARY={BINARY}"],
+            lambda: needs_root() or needs_container_engine(),
+        ),
         Part("interop", ["make", "interop", f"BINARY={BINARY}"], needs_kafka),
         Part("fuzz", ["Tests/Fuzz/run", BINARY, "--minutes", "20"]),
         *(Part(f"seeds-{index + 1}", ["make", "simulate", seeds]) for index, seeds in enumerate(seed_ranges)),
