@@ -69,7 +69,8 @@ class Disconnects(ChildProcessTest):
         self.assert_disconnecting_stops_the_work(self.node.child(), self.console.port, path, clients=2)
 
     def test_connect_stops_decoding_the_record_of_a_dry_run(self):
-        schema = json.dumps({"type": "array", "items": "boolean"})
+        fields = [{"name": f"f{number}", "type": "null" if number else "boolean"} for number in range(7)]
+        schema = json.dumps({"type": "array", "items": {"type": "record", "name": "R", "fields": fields}})
         prefix = b"\0" + self.registry.register("t-value", schema).to_bytes(4, "big")
         worker = StandaloneWorker(self.cluster, self.cluster.directory, self.cluster.port_base + 70)
         self.addCleanup(worker.kill)
@@ -81,7 +82,8 @@ class Disconnects(ChildProcessTest):
             "value.converter": "io.confluent.connect.avro.AvroConverter",
             "value.converter.schema.registry.url": f"http://127.0.0.1:{registry_port(1)}",
         }
-        value = base64.b64encode(prefix + zigzag(500_000) + bytes(500_001)).decode()
+        # The array lacks its end marker, so the decoder does all the work of the request and then fails.
+        value = base64.b64encode(prefix + zigzag(250_000) + bytes(250_000)).decode()
         body = json.dumps({"config": config, "record": {"encoding": "base64", "value": value}})
         self.assert_disconnecting_stops_the_work(worker.process.pid, worker.port, "/dry-run", body, clients=30)
 

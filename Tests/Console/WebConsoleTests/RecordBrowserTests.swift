@@ -7,6 +7,12 @@ import TextFormats
 
 @testable import WebConsole
 
+extension FieldFilter {
+    fileprivate func matches(_ found: FoundRecord) -> Bool? {
+        matches(found, bytesMax: RecordLimits().documentBytes)
+    }
+}
+
 struct FieldFilterTests {
     private static let order = """
         {"total": 120.50, "id": "9007199254740993", "paid": false, "note": null, "a.b": "x y",
@@ -68,7 +74,7 @@ struct FieldFilterTests {
     }
 
     @Test func `a value above the size limit is neither a match nor a mismatch`() throws {
-        let large = record(value: String(repeating: "x", count: FieldFilter.documentBytesMax + 1))
+        let large = record(value: String(repeating: "x", count: (1 << 20) + 1))
         #expect(try FieldFilter(parsing: "value exists").matches(large) == nil)
     }
 }

@@ -91,6 +91,8 @@ extension RESTAPI {
 
     /// Applies the transforms of `config` to `record`. Kafka has no such endpoint.
     func dryRun(_ call: Call) throws -> HTTPResponse {
+        // The client may have disconnected while the request waited for a thread.
+        guard !call.request.cancellation.isCancelled else { throw ConnectError.interrupted }
         let body = try call.body()
         let run = try TransformDryRun(
             (body["config"] ?? .null).requireSettings(), worker: worker,

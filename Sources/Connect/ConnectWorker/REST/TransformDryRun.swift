@@ -148,6 +148,7 @@ final class TransformDryRun {
 
     private func recordJSON(_ record: ConnectRecord) throws(ConnectError) -> JSONValue {
         func envelope(_ data: SchemaAndValue) throws(ConnectError) -> JSONValue? {
+            guard !cancellation.isCancelled else { throw .interrupted }
             let bytes = try json.enveloped.encode(data, topic: record.topic)
             // A header without a value also takes space in the response.
             responseBytes += max(bytes?.count ?? 0, 64)
