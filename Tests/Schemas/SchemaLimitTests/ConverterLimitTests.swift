@@ -65,7 +65,7 @@ private let records = [
 @Suite("Limits of the schema converters")
 struct ConverterLimitTests {
     private func read(_ payload: [UInt8], with schema: AnySchema) throws -> SchemaAndValue {
-        func read<Format: ConnectFormat>(_ format: Format) throws -> SchemaAndValue {
+        func read<Format: RegistryFormat>(_ format: Format) throws -> SchemaAndValue {
             let record = FramedPayload(
                 identifier: .id(1), schema: schema, payload: payload[...], subject: "s")
             return try format.read(record.payload, with: try format.makeReader(for: record))
