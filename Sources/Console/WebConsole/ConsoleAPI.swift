@@ -11,8 +11,8 @@ internal import Synchronization
 internal import Telemetry
 internal import TextFormats
 
-/// Handles the requests below `/api`. It authenticates each request, applies the checks that its route declares, runs
-/// the route, and writes the audit log.
+/// The handler of the requests below `/api`. It authenticates each request, applies the checks that its route declares,
+/// runs the route, and writes the audit log.
 final class ConsoleAPI: Sendable {
     /// The time for which a browser keeps its device token. See `LoginThrottle`.
     private static let deviceCookieSeconds = 90 * 86_400
@@ -24,7 +24,8 @@ final class ConsoleAPI: Sendable {
     private let thread: ClientThread
     private let sessions: SessionStore
     private let access: Cached<ClusterAccess>
-    /// Threads start on demand. Each request can have its own, so a slow validation does not delay other users.
+    /// The HTTP client for Connect workers. It can use one thread per request, so a slow connector validation does not
+    /// delay other users.
     private let http = CurlHTTPClient(
         concurrencyMax: RequestLimiter.Kind.ordinary.concurrencyMax,
         pendingMax: RequestLimiter.Kind.ordinary.concurrencyMax)
@@ -226,7 +227,8 @@ final class ConsoleAPI: Sendable {
 
     // MARK: Cookies
 
-    /// Browsers share cookies between the ports of a host, and several nodes may run on one host.
+    /// Returns the name of a cookie. The name contains the port, because browsers share cookies between the ports of a
+    /// host and several nodes may run on one host.
     private func name(of cookie: Cookie, for request: HTTPRequest) -> String {
         let port = request.header("Host")?.split(separator: ":").last.flatMap { UInt16($0) }
         return "\(settings.tls == nil ? "" : "__Host-")martlet_\(cookie.rawValue)_\(port ?? 0)"

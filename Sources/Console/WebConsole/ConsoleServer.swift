@@ -22,7 +22,7 @@ public final class ConsoleServer: Sendable {
         HTTPHeaderField("Referrer-Policy", "same-origin"),
         HTTPHeaderField("Cross-Origin-Resource-Policy", "same-origin"),
     ]
-    /// The starts of the request targets that belong to the console.
+    /// The prefixes of the HTTP request targets that belong to the console.
     private static let targets = ["/ ", "/?", "/api/", "/assets/", "/favicon.ico"]
     /// The first byte of a TLS handshake record.
     private static let tlsHandshake: UInt8 = 0x16
@@ -34,7 +34,7 @@ public final class ConsoleServer: Sendable {
     private let server = Mutex<HTTPServer?>(nil)
     private let api = Mutex<ConsoleAPI?>(nil)
 
-    /// - Parameter otherPaths: Handles the requests for paths that do not belong to the console.
+    /// Creates a console. `otherPaths` handles the requests for paths that do not belong to the console.
     public init(_ settings: ConsoleSettings, log: Log, otherPaths: HTTPHandler? = nil) {
         (self.settings, self.log, self.otherPaths) = (settings, log, otherPaths)
         policy = OriginPolicy(

@@ -3,13 +3,13 @@ internal import HTTP
 internal import Platform
 internal import Ports
 
-/// Serves the console's pages, scripts and style sheets.
+/// The handler that serves the console's pages, scripts and style sheets.
 struct StaticFiles: Sendable {
     private static let contentTypes = [
         "html": "text/html", "js": "text/javascript", "css": "text/css", "svg": "image/svg+xml",
     ]
 
-    /// A folder whose files take precedence over the embedded ones.
+    /// A folder whose files take precedence over the embedded files.
     let directory: String?
 
     func response(to request: HTTPRequest) throws(APIError) -> HTTPResponse {

@@ -52,7 +52,7 @@ struct RegistrySerde: Sendable {
             })
     }
 
-    /// Returns the error for a schema of another format.
+    /// Returns the error for a schema whose format differs from this serde's format.
     func wrongType(_ schema: AnySchema) -> MappingError {
         MappingError(
             "The schema has the type \(schema.type.rawValue), but the serde is for \(type.rawValue)."

@@ -4,9 +4,12 @@ public import Serialization
 
 extension Serde where Value: Codable & SendableMetatype {
     /// Returns a serde that represents a `Codable` value as JSON with a schema ID, like Confluent's
-    /// `KafkaJsonSchemaSerializer` and `KafkaJsonSchemaDeserializer`. The JSON is that of `Serde.json()`.
+    /// `KafkaJsonSchemaSerializer` and `KafkaJsonSchemaDeserializer`. The JSON encoding is the same as for
+    /// `Serde.json()`.
     ///
-    /// The serde blocks and throws like ``avro(schema:references:registry:settings:)``.
+    /// The first record with a schema in a topic blocks the calling thread for a request to the registry. The serde
+    /// throws `RegistryClientError` if a schema cannot be obtained, `SerializationError` if validation fails, and
+    /// `DecodingError` if the JSON does not match `Value`.
     ///
     /// - Parameters:
     ///   - schema: The JSON Schema of `Value`. With nil, the serde writes with the subject's latest version.

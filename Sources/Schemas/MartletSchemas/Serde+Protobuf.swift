@@ -6,7 +6,9 @@ extension Serde where Value: Codable & SendableMetatype {
     /// Returns a serde that represents a `Codable` value as a Protobuf message with a schema ID, like Confluent's
     /// `KafkaProtobufSerializer` and `KafkaProtobufDeserializer`. It needs no generated code.
     ///
-    /// The serde blocks and throws like ``avro(schema:references:registry:settings:)``.
+    /// The first record with a schema in a topic blocks the calling thread for a request to the registry. The serde
+    /// throws `RegistryClientError` if a schema cannot be obtained, `SerializationError` if a value or a payload does
+    /// not match its message, and `DecodingError` if the message does not match `Value`.
     ///
     /// - Parameters:
     ///   - schema: The .proto file that declares the message of `Value`. Records of other versions are read by the

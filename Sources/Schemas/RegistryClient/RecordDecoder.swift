@@ -1,13 +1,13 @@
 public import SchemaFormats
 public import TextFormats
 
-/// A key or value whose schema has been loaded.
+/// A serialized record key or value, split into its schema and its payload.
 public struct FramedPayload: Sendable {
     public let identifier: SchemaIdentifier
     /// The schema with which the payload was written.
     public let schema: AnySchema
     public let payload: ArraySlice<UInt8>
-    /// The subject that determined the context of the ID.
+    /// The subject whose context was used to look up the schema ID.
     public let subject: String
 }
 
@@ -32,6 +32,7 @@ public struct RecordDecoder: Sendable {
     /// Reads the schema ID of a key or value, and loads that schema.
     ///
     /// - Parameter schemaHeader: The value of the record's last header with the name `schemaHeaderName(isKey:)`.
+    /// - Throws: `invalidPayload` if the data has no schema ID, or the error from loading the schema.
     public func split(
         _ bytes: [UInt8], topic: String, isKey: Bool, schemaHeader: [UInt8]? = nil
     ) throws(RegistryClientError) -> FramedPayload {

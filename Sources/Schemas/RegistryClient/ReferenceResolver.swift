@@ -1,6 +1,6 @@
 internal import SchemaFormats
 
-/// The collector of the direct and indirect references of a schema, in the order that a parser needs.
+/// A resolver that fetches the direct and indirect references of a schema, in dependency order.
 struct ReferenceResolver {
     private static let referencesMax = 1_000
     private static let depthMax = 100
@@ -10,9 +10,8 @@ struct ReferenceResolver {
         SchemaDefinition
 
     private let fetch: Fetch
-    /// Each reference follows those that it depends on.
+    /// The resolved references. Each reference comes after the references that it depends on.
     private(set) var resolved: [ResolvedReference] = []
-    /// The total size of the resolved texts.
     private var bytes = 0
     /// The names that are resolved or in progress. The first reference with a name takes precedence, which also ends
     /// a cycle.
@@ -45,7 +44,7 @@ struct ReferenceResolver {
         }
     }
 
-    /// Gives a subject without a context the context of `parent`, which is a prefix such as `:.staging:`.
+    /// Qualifies a subject that has no context with the context of `parent`, such as `:.staging:`.
     private static func qualify(_ subject: String, as parent: String?) -> String {
         guard !subject.hasPrefix(":."), let parent, parent.hasPrefix(":.") else { return subject }
         return ":\(parent.dropFirst().prefix { $0 != ":" }):\(subject)"

@@ -1,7 +1,7 @@
 public import SchemaFormats
 internal import TextFormats
 
-/// The text of a schema, with what a parser needs in addition.
+/// The text of a schema, with its type and its references.
 public struct SchemaDefinition: Hashable, Sendable {
     public var type: SchemaType
     public var text: String
@@ -29,7 +29,7 @@ public struct SchemaDefinition: Hashable, Sendable {
 
     var requestBody: JSONValue {
         var members = [JSONValue.Member(name: "schema", value: .string(text))]
-        // Registries before Confluent Platform 5.5 know only Avro, and reject the other members.
+        // Registries before Confluent Platform 5.5 support only Avro, and reject the member `schemaType`.
         if type != .avro {
             members.append(.init(name: "schemaType", value: .string(type.rawValue)))
         }
@@ -45,7 +45,8 @@ public struct SchemaDefinition: Hashable, Sendable {
     }
 }
 
-/// The schema in which an application produces its data. Caches use the identity of the object, so create it once.
+/// The schema that an application defines for its own data. Caches use the object's identity as the key, so create each
+/// `LocalSchema` only once.
 public final class LocalSchema: Hashable, Sendable {
     public let definition: SchemaDefinition
     /// The name for the record name strategies, if it is not the schema's `fullName`.
@@ -60,10 +61,10 @@ public final class LocalSchema: Hashable, Sendable {
     public func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(self)) }
 }
 
-/// One version of a subject.
+/// A schema as it is registered under one version of a subject.
 public struct RegisteredSchema: Hashable, Sendable {
     public let subject: String
-    /// The version, from 1.
+    /// The version number. The first version of a subject is 1.
     public let version: Int32
     public let id: Int32
     /// The GUID in the text form of a UUID, if the registry provides one.

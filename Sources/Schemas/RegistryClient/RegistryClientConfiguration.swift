@@ -6,7 +6,7 @@ internal import TextFormats
 
 /// The addresses, credentials and limits of a `SchemaRegistryClient`. It contains secrets, so it must not be printed.
 public struct RegistryClientConfiguration: Sendable {
-    /// The base URLs of the instances of one registry. The client uses the next one when a request fails.
+    /// The base URLs of the instances of one registry. The client tries the next URL when a request fails.
     public var urls: [String]
     /// The value of the `Authorization` header.
     public var authorization: String?
@@ -17,7 +17,7 @@ public struct RegistryClientConfiguration: Sendable {
     public var timeout = Duration.seconds(30)
     /// The number of times that the client repeats a request after it has failed on all URLs.
     public var retriesMax = 3
-    /// The backoff before the first retry. It doubles for each further retry.
+    /// The backoff before the first retry. The backoff doubles for each further retry.
     public var retryBackoff = Duration.seconds(1)
     public var retryBackoffMax = Duration.seconds(20)
     /// The maximum number of entries in each cache.

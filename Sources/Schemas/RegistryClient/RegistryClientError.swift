@@ -1,9 +1,9 @@
-/// A failure of a request to a schema registry, or of the use of its response.
+/// An error from a schema registry request, or from using the schema that the registry returned.
 public struct RegistryClientError: Error, Hashable, Sendable, CustomStringConvertible {
     public enum Kind: Hashable, Sendable {
         /// The registry rejected the request. The first three digits of `code` are the HTTP status.
         case rejected(code: Int)
-        /// No registry responded, or each one reported a temporary failure, and all retries are used up.
+        /// Every registry instance was unreachable or reported a temporary failure, and no retries remain.
         case unavailable
         /// A setting is invalid, the TLS handshake failed, or the HTTP library is not installed.
         case invalidConfiguration
@@ -16,7 +16,7 @@ public struct RegistryClientError: Error, Hashable, Sendable, CustomStringConver
     }
 
     public let kind: Kind
-    /// The cause. It contains no credentials.
+    /// The cause of the error. The text contains no credentials.
     public let description: String
 
     public init(_ kind: Kind, _ description: String) {

@@ -16,7 +16,7 @@ final class RequestSender: Sendable {
 
     private let configuration: RegistryClientConfiguration
     private let transport: SchemaRegistryClient.Transport
-    /// The position of the URL that responded last.
+    /// The index of the URL that last responded successfully. The next request tries this URL first.
     private let preferred = Atomic(0)
 
     init(

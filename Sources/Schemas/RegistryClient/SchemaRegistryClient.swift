@@ -12,8 +12,8 @@ public final class SchemaRegistryClient: Sendable {
     public typealias Transport =
         @Sendable (HTTPClientRequest) throws(HTTPClientError) -> HTTPClientResponse
 
-    /// How long the client remembers that an ID is unknown or unusable. Without it, each record of a topic with invalid
-    /// IDs would cause a request.
+    /// How long the client caches the failure to load a schema ID. Without this cache, every record with an invalid ID
+    /// would cause a request.
     private static let failureLifetime = Duration.seconds(1)
 
     private struct SchemaKey: Hashable {
@@ -29,7 +29,8 @@ public final class SchemaRegistryClient: Sendable {
 
     /// Creates a client. It does not connect until the first request.
     ///
-    /// - Parameter transport: A replacement for the client's own connections, so that clients can share theirs.
+    /// - Parameter transport: The function that sends HTTP requests. Pass the same function to several clients to share
+    ///   connections. By default, the client opens its own connections.
     public init(_ configuration: RegistryClientConfiguration, transport: Transport? = nil) {
         let http = CurlHTTPClient()
         let own: Transport = { request throws(HTTPClientError) in try http.perform(request) }
@@ -94,7 +95,7 @@ public final class SchemaRegistryClient: Sendable {
         ).int32("id")
     }
 
-    /// Returns the version of a subject that has this schema. The error code is 40403 if there is none.
+    /// Returns the version of a subject that has this schema. Throws error code 40403 if no version has it.
     public func lookUp(
         _ definition: SchemaDefinition, subject: String, normalize: Bool = false
     ) throws(RegistryClientError) -> RegisteredSchema {
@@ -104,8 +105,8 @@ public final class SchemaRegistryClient: Sendable {
                 body: definition.requestBody))
     }
 
-    /// Checks a schema against one version of a subject (-1 is the latest), or as a registration would if `version` is
-    /// nil.
+    /// Checks a schema's compatibility with one version of a subject (-1 is the latest). If `version` is nil, the
+    /// registry checks the same versions as for a registration.
     public func checkCompatibility(
         _ definition: SchemaDefinition, subject: String, version: Int32? = nil
     ) throws(RegistryClientError) -> (isCompatible: Bool, messages: [String]) {
@@ -191,7 +192,7 @@ public final class SchemaRegistryClient: Sendable {
         return schema
     }
 
-    /// Fetches the direct and indirect references of a schema. Each one follows those that it depends on.
+    /// Fetches the direct and indirect references of a schema, in dependency order.
     private func references(
         of definition: SchemaDefinition, subject: String? = nil
     ) throws(RegistryClientError) -> [ResolvedReference] {

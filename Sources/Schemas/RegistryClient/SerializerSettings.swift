@@ -49,8 +49,8 @@ public struct SerializerSettings: Sendable {
     /// For `latest` and `id`, whether the selected schema must be able to read the application's schema
     /// (`latest.compatibility.strict`, `id.compatibility.strict`).
     public var requiresCompatibility = true
-    /// How long a serializer uses the latest version before it fetches it again (`latest.cache.ttl.sec`). With nil, it
-    /// fetches it once.
+    /// How long a serializer caches the subject's latest version (`latest.cache.ttl.sec`). With nil, the serializer
+    /// fetches the latest version only once.
     public var latestLifetime: Duration?
 
     public init(
@@ -60,8 +60,8 @@ public struct SerializerSettings: Sendable {
         self.subjectNameStrategy = subjectNameStrategy
     }
 
-    /// Reads the properties of Confluent's serializers, and ignores all others. As there, `use.schema.id` and
-    /// `use.latest.version` apply only if `auto.register.schemas` is false.
+    /// Reads the properties of Confluent's serializers, and ignores all other properties. As in Confluent's
+    /// serializers, `use.schema.id` and `use.latest.version` apply only if `auto.register.schemas` is false.
     public init(properties: [String: String], isKey: Bool) throws(RegistryClientError) {
         self.init()
         let reader = SettingsReader(Properties(properties), ignoresEmpty: true)

@@ -1,8 +1,8 @@
-/// The registry's address and credentials for a command-line tool whose flags and properties do not give them.
+/// The default registry URL and credentials of the command-line tools.
 package enum ToolDefaults {
     package static let urlVariable = "SCHEMA_REGISTRY_URL"
     package static let userVariable = "SCHEMA_REGISTRY_USER"
-    /// The default of Confluent's tools.
+    /// The default URL, which is the same as in Confluent's tools.
     package static let url = "http://localhost:8081"
 
     /// Returns the serializer properties, completed from the environment. An empty variable counts as unset.

@@ -4,7 +4,7 @@ public import SchemaFormats
 public struct WriterSchema: Sendable {
     public let id: Int32
     public let schema: AnySchema
-    /// The application's schema, if the settings selected another one.
+    /// The application's own schema, or nil if `schema` is already that schema.
     public let local: AnySchema?
     /// The bytes that precede the payload.
     public let prefix: [UInt8]
@@ -31,8 +31,8 @@ public final class WriterSchemaSelector: Sendable {
 
     /// Returns the schema with which to write a key or value.
     ///
-    /// - Parameter local: The application's schema. The result has the same format. Without one, the result is the
-    ///   latest version of the subject, unless the settings select an ID.
+    /// - Parameter local: The application's schema. The result has the same format. If `local` is nil, the result is
+    ///   the latest version of the subject, unless the settings select an ID.
     public func writerSchema(
         for local: LocalSchema?, topic: String, isKey: Bool
     ) throws(RegistryClientError) -> WriterSchema {
@@ -63,7 +63,7 @@ public final class WriterSchemaSelector: Sendable {
         }
     }
 
-    /// Returns the ID, and whether it is that of `definition`.
+    /// Returns the selected schema ID, and whether that ID belongs to `definition`.
     private func select(
         _ definition: SchemaDefinition?, subject: String
     ) throws(RegistryClientError) -> (id: Int32, isLocal: Bool) {

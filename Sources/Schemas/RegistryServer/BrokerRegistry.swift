@@ -23,9 +23,8 @@ public final class BrokerRegistry: Sendable {
     private let instance = Mutex<RegistryInstance?>(nil)
     private let isStopped = Atomic(false)
 
-    /// - Parameters:
-    ///   - ports: The ports that the node has bound for its `RegistryListeners`. Without ports, there is no REST API.
-    ///   - memoryBytesMax: The memory limit of the process.
+    /// Creates the registry. `ports` are the ports that the node has bound for its `RegistryListeners`; if there are
+    /// none, the REST API is not served. `memoryBytesMax` is the memory limit of the process.
     public init(
         _ node: NodeConfiguration, ports: [UInt16], memoryBytesMax: Int, log: Log, metrics: Metrics
     ) {
@@ -56,7 +55,7 @@ public final class BrokerRegistry: Sendable {
     /// A number that changes whenever the loaded schemas change.
     public var revision: Int { store.read { $0.revision } }
 
-    /// See `SchemaStore.forEachRegistration`.
+    /// Calls `visit` for each pair of a loaded schema and a subject that has it.
     public func forEachRegistration(_ visit: (_ id: Int32, _ guid: UUID?, Identifier) -> Void) {
         store.snapshot.forEachRegistration(visit)
     }
@@ -124,7 +123,7 @@ struct BrokerDefaults {
     let replicationFactor: Int
     /// True if the broker authenticates or authorizes its clients, so that the registry must not be open to all.
     let isProtected: Bool
-    /// The broker's password mechanisms. Those of the client listeners come first.
+    /// The broker's password mechanisms. The mechanisms of the client listeners come first.
     let logins: [ServiceConfiguration.Login]
 
     init(_ node: NodeConfiguration) throws(ConfigError) {

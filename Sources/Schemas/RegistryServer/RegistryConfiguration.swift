@@ -29,7 +29,7 @@ public struct RegistryConfiguration: Sendable {
     private(set) var childMemoryBytesMax: Int?
     /// The index of the listener to which other instances forward requests.
     let advertisedListener: Int
-    /// The host at which other instances reach this one, or nil for the canonical name of this machine.
+    /// The host at which other instances reach this instance, or nil for the canonical name of this machine.
     var hostName: String?
     let tls: TLSSettings?
     /// The names by which clients may reach this instance, in addition to `hostName`.
@@ -44,7 +44,7 @@ public struct RegistryConfiguration: Sendable {
         try self.init(SettingsReader(properties, ignoresEmpty: true), defaults: nil)
     }
 
-    /// - Parameter defaults: The connection settings of the broker that runs this instance, if any.
+    /// Parses the settings. `defaults` has the settings of the broker that runs this instance, if any.
     init(_ properties: SettingsReader, defaults: BrokerDefaults?) throws(ConfigError) {
         try properties.rejectUnsupportedProtection()
         warnings = properties.unknownNameWarnings

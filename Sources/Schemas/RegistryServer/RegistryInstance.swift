@@ -15,7 +15,6 @@ public import Telemetry
 /// A running schema registry: its HTTP servers, the event loop of its `RegistryService`, and the threads that parse
 /// schemas. It connects to the cluster at the first request, or when `connect` is called.
 public final class RegistryInstance: Sendable {
-    /// The time that `connect` waits for the cluster.
     private static let connectTimeout = Duration.seconds(300)
 
     /// The URL of each listener.
@@ -128,7 +127,7 @@ public final class RegistryInstance: Sendable {
 /// A service that is created after its listeners, because its URL contains their ports. It is confined to one loop.
 final class LazyService {
     private var service: RegistryService?
-    /// The calls that have arrived in between. The limit on connections bounds their number.
+    /// The calls that arrived before the service was created. The connection limit bounds their number.
     private var earlyCalls: [(RegistryService) -> Void] = []
 
     func start(_ service: RegistryService) {

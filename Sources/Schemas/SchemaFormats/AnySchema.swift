@@ -56,7 +56,8 @@ public enum AnySchema: Sendable {
         try base.encode(value)
     }
 
-    /// Schemas of different types are incompatible.
+    /// Returns the reasons why this schema cannot read data of `writer`. Schemas of different types are always
+    /// incompatible.
     public func incompatibilities(reading writer: AnySchema, policy: CompatibilityPolicy = .strict)
         -> [Incompatibility]
     {

@@ -28,7 +28,7 @@ struct GroupSample: Sendable {
         /// The member ID with the client's ID and host.
         let label: String
         var partitions: [TopicPartition] = []
-        /// The reason why a rebalance waits for this member, if it does.
+        /// The reason why a rebalance is waiting for this member, or nil if the rebalance is not waiting for it.
         var pendingStep: String?
     }
 
@@ -60,7 +60,8 @@ struct GroupSample: Sendable {
         let awaited = Set(group.currentRebalance?.awaitedMembers ?? [])
         members = group.members.map { member in
             let host = member.host.text.drop { $0 == "/" }
-            // No topic has a longer name, and hashing one for each partition would take minutes.
+            // A topic name has at most 249 bytes. Longer names are dropped, because hashing them for each partition
+            // could take minutes.
             let assigned: [TopicPartition] = member.assignment ?? []
             let partitions: [TopicPartition] = assigned.filter { $0.topic.utf8.count <= 249 }
             var sample = Member(
@@ -108,7 +109,7 @@ struct BlockingTransaction: Sendable {
 
 /// Everything that `Explainer` has collected. `ExplanationChecks` derives the findings from it without any I/O.
 struct Evidence: Sendable {
-    /// The subject's partitions, and the brokers that have their replicas.
+    /// The examined partitions, and the brokers that have their replicas.
     var snapshot: ClusterSnapshot
     /// The topics whose follower replication is throttled.
     var throttledTopics: Set<Identifier> = []
@@ -136,7 +137,8 @@ struct Evidence: Sendable {
         }.keys.sorted()
     }
 
-    /// Returns the end of the records that the group can read.
+    /// Returns the offset up to which the group can read: the last stable offset, or the high watermark if the group
+    /// has already read past the last stable offset.
     func readableEnd(of partition: TopicPartition, in sample: ProgressSample) -> Int64? {
         guard let stable = sample.stableOffsets[partition],
             last.group?.offsets[partition] ?? 0 <= stable
@@ -150,7 +152,8 @@ struct Evidence: Sendable {
             .sorted()
     }
 
-    /// True if a longer observation cannot reveal more, because nothing is waiting.
+    /// True if no transaction, follower, rebalance or lag is pending, so that a longer observation would show nothing
+    /// new.
     var isSettled: Bool {
         blockedPartitions.isEmpty && last.followers.isEmpty && last.group?.isRebalancing != true
             && laggingPartitions.isEmpty

@@ -2,7 +2,8 @@ internal import ClientRuntime
 internal import Model
 private import Synchronization
 
-/// The requests of one explanation. A request that fails leaves a gap in the evidence instead of ending the analysis.
+/// The collector of the evidence for one explanation. A failed request leaves a gap in the evidence instead of ending
+/// the analysis.
 final class EvidenceCollector: Sendable {
     /// The maximum number of replicas, transactions and records that are examined individually.
     private static let detailsMax = 20
@@ -25,7 +26,7 @@ final class EvidenceCollector: Sendable {
         }
     }
 
-    /// Returns the result of `body`, or notes that `what` is missing and returns nil.
+    /// Returns the result of `body`. If `body` fails, this method records a gap about `what` and returns nil.
     func attempt<Output>(_ what: String, _ body: () async throws -> Output) async -> Output? {
         do { return try await body() } catch {
             let denials: [ErrorCode] = [
@@ -43,7 +44,7 @@ final class EvidenceCollector: Sendable {
         }
     }
 
-    /// Runs `body` concurrently for the keys, and returns the results of those that succeed.
+    /// Runs `body` concurrently for each key, and returns the successful results.
     func attemptEach<Key: Hashable & Sendable, Output: Sendable>(
         _ what: String, _ keys: [Key], _ body: @escaping @Sendable (Key) async throws -> Output
     ) async -> [Key: Output] {
@@ -71,7 +72,7 @@ final class EvidenceCollector: Sendable {
         var evidence = Evidence(
             snapshot: snapshot, throttledTopics: throttled, first: first, last: first)
         evidence.logStartOffsets = await offsets(.earliest, Array(first.highWatermarks.keys))
-        // The count ends the loop even if the wall clock is set back.
+        // The number of iterations is fixed, so that the loop ends even if the wall clock is set back.
         for _ in 0..<observation.inMilliseconds / Self.samplingInterval.inMilliseconds {
             guard !evidence.isSettled, evidence.elapsed < observation else { break }
             await admin.sleep(for: Self.samplingInterval)
@@ -185,7 +186,7 @@ final class EvidenceCollector: Sendable {
             )
             .upperBound.rawValue
         }.filter { $1 >= 0 }
-        // In this order, a last stable offset below the high watermark proves that a transaction is open.
+        // The high watermarks are read first, so a lower last stable offset proves that a transaction is open.
         sample.highWatermarks = await offsets(.latest, led)
         sample.stableOffsets = await offsets(.latest, led, isolation: .readCommitted)
         return sample

@@ -2,8 +2,8 @@ public import ClientRuntime
 internal import Model
 internal import TextFormats
 
-/// The analysis behind `martlet explain` (decision 0114). It only reads, and it works against Apache Kafka, which
-/// reports no causes of rebalances.
+/// The analysis behind `martlet explain` (decision 0114). The analysis changes nothing in the cluster. It also works
+/// against Apache Kafka, but cannot report the causes of rebalances there.
 ///
 /// The explainer samples offsets once a second until everything that was pending at the start has completed, or until
 /// the observation period ends. A healthy, idle subject therefore needs only one sample.
@@ -16,8 +16,8 @@ public struct Explainer: Sendable {
     private let admin: Admin
     private let observation: Duration
 
-    /// - Parameter admin: The client. Its `operationTimeout` should be a few seconds, because requests to a cluster
-    ///   with failed brokers may time out.
+    /// Creates an explainer. The `operationTimeout` of `admin` should be a few seconds, because requests to a cluster
+    /// with failed brokers may time out.
     public init(admin: Admin, observation: Duration = defaultObservation) {
         (self.admin, self.observation) = (admin, observation)
     }

@@ -32,14 +32,15 @@ public struct Explanation: Sendable {
         }
     }
 
-    /// The subject's condition. If several apply, the first one in this order is reported.
+    /// The condition of the topic, partition or group. If several conditions apply, the first in this order is
+    /// reported.
     public enum State: String, Sendable {
         /// Clients cannot read or write some partition, or the group has no coordinator.
         case unavailable
         case rebalancing
         /// Records that were written before the observation were still unread, or unreadable, at its end.
         case lagging
-        /// The subject works, but has a problem such as a missing replica.
+        /// The topic, partition or group works, but has a problem such as a missing replica.
         case degraded
         case healthy
     }

@@ -3,7 +3,7 @@ internal import Model
 
 /// The checks of a group's rebalances and lag.
 extension ExplanationChecks {
-    /// The age up to which a rebalance counts as recent, and the number of those that are too many.
+    /// The age up to which a rebalance counts as recent, and the number of recent rebalances that causes a warning.
     private static let recentRebalances = (age: Duration.minutes(10), limit: 5)
 
     static func groupFindings(_ evidence: Evidence, group id: Identifier) -> [HealthFinding] {
@@ -106,9 +106,11 @@ extension ExplanationChecks {
         ]
     }
 
-    /// Reports committed offsets that the log has not reached, for example after a truncation. Such a group has no lag.
+    /// Reports committed offsets that the log has not reached, for example after a truncation. The lag of such a group
+    /// would otherwise appear as zero.
     private static func offsetsBeyondEnd(_ evidence: Evidence) -> [HealthFinding] {
-        // The first committed offsets were read before any high watermark, so a valid one cannot exceed it.
+        // The committed offsets of the first sample were read before the high watermarks, so a valid offset cannot
+        // exceed its high watermark.
         let offsets = evidence.first.group?.offsets ?? [:]
         let details = offsets.sorted { $0.key < $1.key }.compactMap { partition, offset in
             evidence.last.highWatermarks[partition].flatMap {
@@ -170,7 +172,8 @@ extension ExplanationChecks {
             ]
         }
         guard !lagging.isEmpty else { return [] }
-        // The members of a share group share partitions, and consumers that assign partitions are not members.
+        // Lag cannot be attributed to members if they share partitions (a share group), or if the consumers assign
+        // partitions manually and are therefore not members.
         if group.members.isEmpty || group.kind == .share {
             return [
                 HealthFinding(

@@ -3,11 +3,11 @@ internal import Model
 
 /// The pure functions from `Evidence` to findings. They extend the checks of `martlet doctor` with measured progress.
 enum ExplanationChecks {
-    /// The maximum number of members, replicas or transactions that get a finding or a mention of their own.
+    /// The maximum number of members, replicas or transactions that are reported individually.
     static let mentionsMax = 5
     private static let observedPartitionsMax = 10
 
-    /// Returns the findings about the subject's partitions, with causes before their consequences.
+    /// Returns the findings about the examined partitions, with causes before their consequences.
     static func partitionFindings(_ evidence: Evidence) -> [HealthFinding] {
         let snapshot = evidence.snapshot
         let hosts = Set(evidence.partitions.flatMap(\.state.replicas))
@@ -57,7 +57,8 @@ enum ExplanationChecks {
         }
     }
 
-    /// Reports the progress of running replicas that are not in the ISR, including those that a reassignment adds.
+    /// Reports the progress of running replicas that are not in the ISR, including the replicas that a reassignment
+    /// adds.
     private static func laggingFollowers(_ evidence: Evidence) -> [HealthFinding] {
         let replicas = evidence.partitions.flatMap { partition in
             partition.state.replicas.filter {
@@ -140,7 +141,8 @@ enum ExplanationChecks {
         return details.joined(separator: "; ") + "; unchanged for \(evidence.elapsed.rounded)"
     }
 
-    /// - Parameter entries: The partitions that one producer blocks, of which there is at least one.
+    /// Returns the finding for one producer's open transaction. `entries` has one element for each blocked partition,
+    /// and must not be empty.
     private static func finding(about entries: [BlockingTransaction], _ evidence: Evidence)
         -> HealthFinding
     {
@@ -175,7 +177,8 @@ enum ExplanationChecks {
 
     // MARK: Observations
 
-    /// Returns a line for the group, and one for each of the first partitions. Those with a problem come first.
+    /// Returns one line for the group and one line for each of up to ten partitions. Partitions with a problem come
+    /// first.
     static func observations(_ evidence: Evidence) -> [String] {
         let (last, waiting) = (
             evidence.last, Set(evidence.blockedPartitions + evidence.laggingPartitions)

@@ -84,7 +84,7 @@ extension ClusterChecks {
         return []
     }
 
-    /// Reports the unfenced brokers that are not ready by their own account.
+    /// Reports the unfenced brokers whose own health report says that they cannot serve.
     private static func reportedProblems(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         snapshot.unfencedBrokers.compactMap { broker in
             guard let problem = snapshot.reportedProblem(of: broker.id) else { return nil }
@@ -123,9 +123,9 @@ extension ClusterSnapshot {
         .first { $0.brokerID == broker }
     }
 
-    /// Returns the reason why a broker cannot serve by its own account, or nil.
+    /// Returns the problem in a broker's own health report, or nil if the report has no problem.
     ///
-    /// Stale metadata counts only if no other finding explains it.
+    /// Stale metadata counts as a problem only if no other finding explains it.
     package func reportedProblem(of broker: BrokerID) -> String? {
         guard let report = healthReport(of: broker) else { return nil }
         if let problem = report.problem { return problem }

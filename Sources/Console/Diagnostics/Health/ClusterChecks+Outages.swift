@@ -103,7 +103,7 @@ extension ClusterChecks {
 }
 
 extension ClusterSnapshot {
-    /// True if no controller is active, or if the active one has lost its majority and is about to resign.
+    /// True if no controller is active, or if the active controller has lost its majority and is about to resign.
     package var isQuorumLost: Bool {
         switch quorum {
         case .failure(let error): error.indicatesNoController

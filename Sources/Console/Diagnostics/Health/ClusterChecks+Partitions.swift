@@ -32,7 +32,7 @@ extension ClusterChecks {
 
     // MARK: Leaderless
 
-    /// The reason why a partition has no leader, and the means to elect one.
+    /// The reason why a partition has no leader, which determines the remedy.
     private struct LeaderlessCause: Hashable {
         /// The unavailable brokers that are eligible to lead.
         let awaited: [BrokerID]
@@ -330,7 +330,7 @@ extension ClusterChecks {
         snapshot.directories.flatMap { entry -> [HealthFinding] in
             let id = entry.broker.rawValue
             switch entry.result {
-            // Another check reports a broker that does not respond.
+            // A broker that does not respond is reported by `checkListeners`.
             case .failure: return []
             case .success(let directories):
                 return directories.compactMap { checkLogDirectory($0, of: id) }

@@ -46,7 +46,7 @@ extension ClusterChecks {
     }
 
     /// Reports the records that brokers have set aside. Lost records are an error, committed records are a
-    /// warning, and all others are a note.
+    /// warning, and other records are a note.
     package static func setAsideFindings(_ responses: [BrokerSetAsideRecords]) -> [HealthFinding] {
         responses.flatMap { response -> [HealthFinding] in
             let id = response.broker.rawValue

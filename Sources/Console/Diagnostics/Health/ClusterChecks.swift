@@ -100,7 +100,7 @@ package enum ClusterChecks {
     /// The time without a fetch, in milliseconds, after which a voter is considered unavailable.
     private static let voterFetchTimeoutMs: Int64 = 10_000
 
-    /// Checks the voters of a quorum that has a leader. `quorumLoss` reports a quorum that has none.
+    /// Checks the voters of a quorum that has a leader. `quorumLoss` reports a quorum without a leader.
     static func checkQuorum(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         guard !snapshot.isQuorumLost else { return [] }
         let quorum: QuorumDescription
@@ -203,6 +203,5 @@ package enum ClusterChecks {
 }
 
 extension BrokerID {
-    /// True if this is the sentinel ID that means no broker.
     var isNone: Bool { self == .none }
 }

@@ -1,8 +1,8 @@
 package import ClientRuntime
 package import Model
 
-/// Collects the `ClusterSnapshot` that `martlet doctor` checks. If a request fails, the snapshot omits its data or
-/// contains the error.
+/// The collector of the `ClusterSnapshot` that `martlet doctor` checks. If a request fails, the snapshot omits its data
+/// or contains the error.
 package struct ClusterInspector: Sendable {
     /// The client for topic metadata and for requests to specific brokers.
     let admin: Admin

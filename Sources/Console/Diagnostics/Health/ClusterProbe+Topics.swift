@@ -38,8 +38,8 @@ extension ClusterProbe {
         }
     }
 
-    /// Lists the reassignments if a running replica is out of sync, which is expected of one that is being added. The
-    /// request needs the same controller and ACL as DescribeQuorum. If it fails, such a replica counts as lagging.
+    /// Adds the ongoing reassignments if a running replica is out of sync, because a replica that is being added is
+    /// expected to lag. If the request fails, such a replica is reported as lagging.
     private func addReassignments(to snapshot: inout ClusterSnapshot, from source: ServerAddress)
         async
     {

@@ -32,7 +32,7 @@ package actor ClusterProbe {
 
     /// The timeout of a request, including the connection setup and authentication.
     static let requestTimeout = Duration.milliseconds(2_500)
-    /// The timeout of DescribeQuorum. The probe retries it once, with `quorumRetryTimeout`.
+    /// The timeout of DescribeQuorum. The probe retries the request once, with `quorumRetryTimeout`.
     static let quorumTimeout = Duration.milliseconds(1_500)
     static let quorumRetryTimeout = Duration.seconds(1)
     /// How long a cluster failure must last before the tool reports it. A normal failover completes within this time.
@@ -95,7 +95,7 @@ package actor ClusterProbe {
                 quorumTimeout: Self.quorumRetryTimeout)
         }
         let now = SystemClock.monotonic()
-        // Timeouts count from the start of the round, so that a slow failure is not mistaken for a new one.
+        // Timeouts count from the start of the round, so that a slow failure is not mistaken for a new failure.
         failingSince = Dictionary(
             uniqueKeysWithValues: round.failures.map {
                 ($0.address, failingSince[$0.address] ?? start)
@@ -120,15 +120,14 @@ package actor ClusterProbe {
         return .snapshot(snapshot)
     }
 
-    /// Closes all connections.
     package func close() async {
         for address in Array(connections.keys) { await disconnect(address) }
     }
 
     // MARK: Requests
 
-    /// Sends requests to one server. After a timeout the connection is closed, because later responses would
-    /// queue behind the missing one.
+    /// Sends requests to one server. After a timeout the connection is closed, because later responses would queue
+    /// behind the missing response.
     package func request<R: Sendable>(
         to address: ServerAddress, _ body: @Sendable (Admin) async throws(ClientError) -> R
     ) async -> Result<R, ClientError> {
@@ -155,7 +154,7 @@ package actor ClusterProbe {
         direct.bootstrapServers = [address]
         direct.isDirect = true
         direct.operationTimeout = Self.requestTimeout
-        // The shorter connect timeout distinguishes an unreachable server from a frozen one.
+        // The shorter connect timeout distinguishes an unreachable server from a frozen server.
         direct.connectTimeout = Self.requestTimeout - .milliseconds(100)
         direct.apiVersionsTimeout = Self.requestTimeout * 2
         direct.requestTimeout = Self.requestTimeout * 2

@@ -68,7 +68,7 @@ package struct ClusterSnapshot: Sendable {
     package var directories: [BrokerLogDirectories] = []
     package var setAsideRecords: [BrokerSetAsideRecords] = []
     package var replicationConfigs: [BrokerReplicationConfigs] = []
-    /// The largest record timestamp of each partition for which a broker returned one.
+    /// The largest record timestamp of each partition, if its leader returned the timestamp.
     package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []
     /// The local wall-clock time at which the quorum and the record timestamps were queried.
     package var now: Timestamp
@@ -94,7 +94,6 @@ package struct ClusterSnapshot: Sendable {
             + (report.isMetadataStale ? " (stale)" : "")
     }
 
-    /// The unfenced brokers.
     package var unfencedBrokers: [NodeDescription] { cluster.nodes.filter { !$0.isFenced } }
 
     /// Every partition with its topic.

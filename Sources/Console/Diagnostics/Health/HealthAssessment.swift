@@ -23,7 +23,8 @@ extension HealthAssessment {
         case .rejected: break
         case .unreachable(let failures): suspected = [ClusterChecks.noResponseFinding(failures)]
         case .snapshot(let snapshot) where snapshot.isQuorumLost:
-            // This finding names the unavailable nodes. The partition metadata is stale.
+            // The quorum finding already names the unavailable nodes, and the partition metadata is stale, so no other
+            // check runs.
             suspected = ClusterChecks.quorumLoss(snapshot)
             isQuorumLost = true
         case .snapshot(let snapshot):

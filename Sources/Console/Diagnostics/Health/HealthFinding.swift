@@ -36,7 +36,6 @@ public struct HealthFinding: Hashable, Sendable {
         self.remedy = remedy
     }
 
-    /// The finding as lines of text.
     public var lines: [String] {
         [
             "\(severity.rawValue): \(problem) [\(check)]", "    evidence: \(evidence)",

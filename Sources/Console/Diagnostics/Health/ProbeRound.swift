@@ -26,7 +26,7 @@ package struct ProbeRound: Sendable {
     /// The DescribeQuorum result of each server that described its cluster.
     var quorums: [ServerAddress: Result<QuorumDescription, ClientError>] = [:]
 
-    /// The servers that responded, excluding those whose cluster ID differs from that of the first server.
+    /// The servers that responded, excluding the servers whose cluster ID differs from the first server's cluster ID.
     var responsive: [(address: ServerAddress, cluster: ClusterDescription)] {
         var found: [(address: ServerAddress, cluster: ClusterDescription)] = []
         for address in addresses {
@@ -148,7 +148,7 @@ package struct ProbeRound: Sendable {
         {
             return age <= QuorumDescription.fetchTimeout && age + Self.livenessMargin < failingFor
         }
-        // A bootstrap server responded. If no advertised address does, those addresses must be wrong.
+        // A bootstrap server has responded. If no advertised address responds, the advertised addresses must be wrong.
         let responding = responsive.map(\.address)
         return !snapshot.isQuorumLost && !requiredAddresses.contains(where: responding.contains)
     }

@@ -2,7 +2,6 @@ package import Model
 
 /// The topics whose partitions a `ClusterProbe` checks.
 package struct WatchedTopics: Hashable, Sendable {
-    /// The rule that selects the topics.
     package enum Selection: Hashable, Sendable {
         case named([Identifier])
         /// The topics that match a regular expression.
@@ -10,7 +9,6 @@ package struct WatchedTopics: Hashable, Sendable {
         case all
     }
 
-    /// The topic that stores the state of consumer groups.
     static let offsetsTopic: Identifier = "__consumer_offsets"
 
     package static let none = WatchedTopics(selection: .named([]))

@@ -11,7 +11,7 @@ final class Identity: Sendable {
     /// The user's password or access token as the value of an HTTP `Authorization` header, or nil if there is none.
     let authorization: String?
     let registry: RegistryConnection?
-    /// The input of the checks of `martlet doctor`.
+    /// The cached cluster snapshot for the checks of `martlet doctor`.
     let doctor: Cached<ClusterProbe.Outcome>
     let setAsideFindings: Cached<[HealthFinding]>
 

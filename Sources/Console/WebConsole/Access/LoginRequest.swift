@@ -9,11 +9,12 @@ internal import TextFormats
 struct LoginRequest: Sendable {
     static let bodyBytesMax = 64 << 10
     private static let userBytesMax = 256
-    /// The limit admits an RSA key of 4,096 bits. Signing with a much larger key would block the console's clients.
+    /// The maximum size of a private key, which admits a 4,096-bit RSA key. Signing with a much larger key would block
+    /// the console's event loop.
     private static let keyBytesMax = 4 << 10
     private static let certificateBytesMax = 32 << 10
 
-    /// The methods to try, in order. If the form names no mechanism, these are all that accept a password.
+    /// The methods to try, in order. If the form names no mechanism, the list has every method that accepts a password.
     private let methods: [LoginMethod]
     /// The user name, or the ID of a delegation token.
     private let name: String
@@ -53,7 +54,7 @@ struct LoginRequest: Sendable {
             let key = try parameters.optionalText("key", bytesMax: Self.keyBytesMax) ?? ""
             let chain =
                 try parameters.optionalText("certificate", bytesMax: Self.certificateBytesMax) ?? ""
-            // A key can then start only in the last part of the text, so `keyBytesMax` cannot be evaded.
+            // The key must not be smuggled in with the certificates, where `keyBytesMax` would not apply.
             guard !chain.utf8.contains("PRIVATE KEY".utf8) else {
                 throw parameters.invalid("certificate", "PEM certificates without a key")
             }
@@ -62,7 +63,7 @@ struct LoginRequest: Sendable {
     }
 
     /// Returns the user's name, and the client configurations to try. The name is trustworthy only once the cluster has
-    /// accepted one of them.
+    /// accepted one of the configurations.
     ///
     /// - Throws: `login_failed` for an unknown delegation token, and for an invalid or untrusted certificate.
     func resolve(
@@ -103,7 +104,8 @@ struct LoginRequest: Sendable {
         return (user, candidates)
     }
 
-    /// The brokers verify the certificate again. This check gives a precise error without waiting for a timeout.
+    /// Verifies the client certificate and returns its subject. The brokers verify the certificate again, but this
+    /// check gives a precise error without waiting for a timeout.
     private func verifiedSubject(
         trustStore: TLSSettings.Store?, _ transport: any Transport
     ) throws(APIError) -> String {

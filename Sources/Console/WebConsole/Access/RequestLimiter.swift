@@ -1,6 +1,6 @@
 internal import Model
 
-/// Limits the API requests that run at the same time. It performs no I/O.
+/// A limit on the number of API requests that run at the same time. The limiter performs no I/O.
 ///
 /// A user who has logged in may use half of each limit, so that one user cannot keep the others out.
 struct RequestLimiter {
@@ -17,7 +17,7 @@ struct RequestLimiter {
         }
     }
 
-    /// The users of the running requests. Nil is the visitor of a cluster without authentication.
+    /// The user of each running request. The user is nil if the cluster has no authentication.
     private var running: [Kind: [Identifier?]] = [:]
 
     private let scansMax: Int

@@ -6,7 +6,7 @@ internal import Ports
 internal import SASL
 internal import Telemetry
 
-/// The state of one browser, or the state that all browsers share if the cluster has no authentication.
+/// The login session of one browser. If the cluster has no authentication, all browsers share one session.
 struct Session: Sendable {
     /// The name of the user who logged in, or nil.
     let user: Identifier?
@@ -24,14 +24,15 @@ actor SessionStore {
     private static let loginTimeout = Duration.seconds(10)
     /// The pause between two verifications of the sessions' credentials.
     private static let verificationInterval = Duration.seconds(10)
-    /// The maximum number of different credentials of one user. Each has its own connections and samples the cluster.
+    /// The maximum number of distinct credentials per user. Each set of credentials has its own connections and its own
+    /// usage sampler.
     private static let identitiesPerUserMax = 4
 
     /// The result of a successful login.
     struct Started {
         let id: String
         let session: Session
-        /// See `LoginThrottle`.
+        /// The token that identifies this browser to `LoginThrottle` in later logins.
         let deviceToken: String
     }
 
@@ -72,7 +73,8 @@ actor SessionStore {
         return entries[id]?.session
     }
 
-    /// Authenticates to the cluster with the first of the request's credentials that it accepts, and starts a session.
+    /// Tries the request's credentials in order, and starts a session with the first credentials that the cluster
+    /// accepts.
     func logIn(
         _ login: LoginRequest, to base: ClientConfiguration, attempt: LoginThrottle.Attempt
     ) async throws -> Started {
@@ -109,7 +111,8 @@ actor SessionStore {
         Task { await identity.view.close() }
     }
 
-    /// Every login opens a new connection, because an existing one outlives a change of the password.
+    /// Returns true if the cluster accepts the credentials. The check opens a new connection, because an existing
+    /// connection stays open after a password change.
     private func isAccepted(_ client: ClientConfiguration) async throws(ClientError) -> Bool {
         var limited = client
         limited.operationTimeout = Self.loginTimeout
@@ -128,7 +131,7 @@ actor SessionStore {
     {
         removeExpired()
         if entries.count >= settings.sessionsMax {
-            // A user who logs in repeatedly ends only their own sessions.
+            // Evict a session of the user with the most sessions, so that repeated logins cannot log other users out.
             let byUser = Dictionary(grouping: entries, by: \.value.session.user)
             let most = byUser.values.map(\.count).max() ?? 0
             let candidates =
@@ -149,9 +152,10 @@ actor SessionStore {
             deviceToken: throttle.deviceToken(of: user, fresh: Self.randomToken()))
     }
 
-    /// Returns the user's identity with these credentials. A new one may end the least recently used.
+    /// Returns the user's identity with these credentials. Creating an identity may end the sessions of the user's
+    /// least recently used identity.
     private func identity(of user: Identifier, _ client: ClientConfiguration) -> Identity {
-        // Names are compared as bytes. Two users whose names are canonically equivalent have equal credentials.
+        // The user names are compared as bytes, because the credentials compare Unicode-equivalent names as equal.
         let own = distinctIdentities(in: entries.values.filter { $0.session.user == user }).map(
             \.session.identity)
         let existing = own.first {
@@ -164,7 +168,7 @@ actor SessionStore {
         return Identity(client, runtime: runtime, settings)
     }
 
-    /// Returns the most recently used entry of each identity, in descending order of that time.
+    /// Returns the most recently used entry of each identity, most recent first.
     private func distinctIdentities(in all: [Entry]) -> [Entry] {
         var seen: Set<ObjectIdentifier> = []
         return all.sorted { $0.lastUse > $1.lastUse }.filter {
@@ -198,7 +202,8 @@ actor SessionStore {
         verifier = nil
     }
 
-    /// Returns false while the cluster is unavailable, because that is when operators need their sessions most.
+    /// Returns true if the cluster now rejects the session's credentials. An unavailable cluster revokes no session,
+    /// because operators need the console most during an outage.
     private func isRevoked(_ entry: Entry) async -> Bool {
         let client = entry.session.identity.view.configuration
         do {

@@ -18,14 +18,15 @@ package final class ClusterView: Sendable {
     /// The `min.insync.replicas` of each under-replicated topic whose configuration the user may describe.
     package let minInSync: Cached<[Identifier: Int]>
     package let sampler: UsageSampler
-    /// The changes that this view has observed. It stays empty in a console that a node serves.
+    /// The cluster changes that this view has detected by polling. A console that runs in a node reads the metadata log
+    /// instead.
     package let changes = ChangeDetector()
     package let deletedTopics: DeletedTopics
     private let clients: [Admin]
     private let monitor: BrokerMonitor
 
-    /// - Parameter lastModified: Returns the time of the latest metadata change on the node that serves the console.
-    ///   Nil if there is no such node.
+    /// Creates a view. `lastModified` returns the time of the latest metadata change on the node that serves the
+    /// console, and is nil for a standalone console.
     package init(
         _ configuration: ClientConfiguration, runtime: ClientRuntime, recordLimits: RecordLimits,
         lastModified: (@Sendable () async -> Instant)?

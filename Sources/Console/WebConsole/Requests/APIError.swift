@@ -38,7 +38,7 @@ struct APIError: Error {
 
     let code: Code
     let message: String
-    /// The value that `confirm` must have.
+    /// The text that the parameter `confirm` must contain, for the error `confirmation_required`.
     var expected: String?
     var retryAfter: Duration?
 

@@ -31,7 +31,8 @@ extension Parameters {
         }
     }
 
-    /// Shortens the strings and numbers in a value, so that a long one does not displace the rest.
+    /// Shortens the strings and numbers in a value, so that a long element does not push the others out of the log
+    /// field.
     private static func abbreviated(_ value: JSONValue) -> JSONValue {
         if let elements = value.array { return .array(elements.map(abbreviated)) }
         if let members = value.members {

@@ -8,7 +8,7 @@ internal import TextFormats
 ///
 /// Each accessor validates the type and range, and throws `invalid_request` with the parameter's name.
 struct Parameters: Sendable {
-    /// The maximum length of a name in bytes, which is that of a string in the Kafka protocol.
+    /// The maximum length of a name in bytes, which is the maximum length of a string in the Kafka protocol.
     private static let nameBytesMax = Int(Int16.max)
 
     private final class NameList: Sendable {
@@ -105,7 +105,7 @@ struct Parameters: Sendable {
         TopicPartition(try name("topic"), try index("partition"))
     }
 
-    /// Returns the value that belongs to the parameter's text, or `fallback` if the parameter is absent.
+    /// Returns the entry of `choices` that the parameter names, or `fallback` if the parameter is absent.
     func choice<T>(
         _ name: String, _ choices: KeyValuePairs<String, T>, default fallback: T? = nil
     ) throws(APIError) -> T {

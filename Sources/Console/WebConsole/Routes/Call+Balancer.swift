@@ -9,7 +9,8 @@ internal import WireMessages
 extension Call {
     /// A config that every Martlet broker reports, and no Apache Kafka broker does.
     private static let balancerEnableKey = "balancer.enable"
-    /// The maximum number of brokers that one request queries until one of them knows the balancer's configs.
+    /// The maximum number of brokers that a request tries in order to find a Martlet broker, which has the balancer's
+    /// configs.
     private static let balancerBrokersMax = 3
 
     func balancer() async throws -> JSONValue {

@@ -47,12 +47,12 @@ extension Call {
             "minInSync": await minInSync(of: topology),
             "history": Self.throughput(history) { $0.cluster },
         ])
-        // The partitions are most of the response, so the optimized module writes them.
+        // The partitions make up most of the response, so `topicsJSON` writes them without building a JSON tree.
         let topics = try parameters.optionalText("since") == version ? "null" : topology.topicsJSON
         return HTTPResponse(jsonText: head.text().dropLast() + ",\"topics\":" + topics + "}")
     }
 
-    /// Returns how current the console's data is. Every page polls this route.
+    /// Returns the age of the metadata and the unavailable brokers. Every page polls this route.
     func health() async throws -> JSONValue {
         let (topology, observed) = try await view.observedTopology()
         let fenced = topology.brokers.filter { !$0.isUp }.map(\.id)
@@ -125,7 +125,7 @@ extension Call {
         } else {
             log = await view.changes.log
         }
-        // The node's log covers all topics. Only the brokers can determine whether the user may know of a deleted one.
+        // The node's log covers all topics. Only a broker can determine whether the user may describe a deleted topic.
         let describable = try await view.deletedTopics.describable(in: log)
         var timeline = Timeline(limit: limit) { name in
             name == topic ?? name && (describable.contains(name) || topology[name] != nil)

@@ -16,7 +16,7 @@ extension Call {
                     "GET", ["connectors"], query: "expand=status&expand=info")
                 for member in (listed.members ?? []).sorted(by: { $0.name < $1.name }) {
                     let config = ConnectWorker.config(in: member.value["info"]?["config"])
-                    // The list does not load the plug-ins' definitions.
+                    // The list of connectors does not load the plug-ins' definitions, so any setting may be a secret.
                     let secrets = ConnectorSecrets.withUnknownTypes(of: config)
                     connectors.append(
                         Self.connector(
@@ -95,7 +95,7 @@ extension Call {
             query: suffix == ["restart"] ? "includeTasks=true" : nil)
     }
 
-    /// Returns the worker that the parameter `cluster` names, or the first one if the parameter is absent.
+    /// Returns the worker that the parameter `cluster` names, or the first worker if the parameter is absent.
     func selectedWorker(for operation: AclOperation) async throws -> ConnectWorker {
         let (workers, name) = (
             try await workers(for: operation), try parameters.optionalText("cluster")

@@ -13,7 +13,7 @@ extension Call {
         let before: [String: String]
         var after: [String: String]
         let secrets: ConnectorSecrets
-        /// The errors that the console has found itself.
+        /// The validation errors that the console found before contacting the worker.
         var errors: [(name: String, message: String)] = []
 
         var body: JSONValue { object(entries: after.sorted { $0.key < $1.key }.map { ($0, $1) }) }
@@ -29,7 +29,7 @@ extension Call {
             }
         }
 
-        /// Sets a setting, or removes it if `value` is nil. A value that equals the masked one changes nothing.
+        /// Sets a setting, or removes it if `value` is nil. A value that equals the masked current value is ignored.
         mutating func set(_ name: String, to value: String?) {
             if let current = before[name], value == secrets.shown(name, current) { return }
             if value?.contains(ConnectorSecrets.mask) == true {
@@ -39,7 +39,8 @@ extension Call {
             after[name] = value
         }
 
-        /// Sends a request with the new configuration. An error message loses the stored secrets that it quotes.
+        /// Sends a request with the new configuration. Stored secrets that the worker quotes in an error message are
+        /// masked.
         func send(
             _ method: String, _ path: [String], _ body: JSONValue, to worker: ConnectWorker
         ) async throws(APIError) -> JSONValue {

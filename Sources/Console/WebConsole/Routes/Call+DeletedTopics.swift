@@ -32,7 +32,7 @@ extension Call {
         try await admin.purgeDeletedTopic(id: try await selectedDeletedTopic().id)
     }
 
-    /// Returns the deletion that the parameters `name` and `id` select. Without `id`, it is the latest deletion.
+    /// Returns the deletion that the parameters `name` and `id` select. Without `id`, the latest deletion is selected.
     private func selectedDeletedTopic() async throws -> DeletedTopicDescription {
         let (name, id) = (try parameters.name("name"), try parameters.optionalName("id"))
         let topic = try await admin.listDeletedTopics().first { topic in

@@ -157,7 +157,8 @@ extension Call {
         _ id: Identifier, instance: Identifier?, client: Identifier, host: Identifier,
         _ assigned: [TopicPartition]
     ) -> (json: JSONValue, id: Identifier, partitions: [TopicPartition]) {
-        // No topic has a longer name, and hashing one for each partition would take minutes.
+        // A topic name has at most 249 bytes. Longer names are dropped, because hashing them for each partition could
+        // take minutes.
         let partitions: [TopicPartition] = assigned.filter { $0.topic.utf8.count <= 249 }
         let byTopic = Dictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }
         let json = object([
@@ -184,7 +185,8 @@ extension Call {
             coordinator: group.coordinator.id, members: members)
     }
 
-    /// Sends StreamsGroupDescribe itself, because `StreamsGroupDescription` omits hosts and repartition sinks.
+    /// Describes a streams group. This method sends StreamsGroupDescribe itself, because `StreamsGroupDescription`
+    /// omits hosts and repartition sinks.
     private func describeStreams(_ id: Identifier) async throws -> GroupState {
         let coordinator = try await admin.describeStreamsGroup(id).coordinator.id
         var request = StreamsGroupDescribeRequest()

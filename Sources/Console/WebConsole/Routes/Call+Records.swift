@@ -132,7 +132,7 @@ extension Call {
     // MARK: Producing
 
     func produce() async throws -> JSONValue {
-        // The check keeps a mistyped name from creating a topic.
+        // Look the topic up first, so that a mistyped name does not auto-create a topic.
         let topic = try await topic(named: try parameters.name("topic")).topic.name
         var record = ProducerRecord(
             topic: topic, partition: try parameters.optionalIndex("partition"),

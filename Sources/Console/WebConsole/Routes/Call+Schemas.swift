@@ -56,7 +56,7 @@ extension Call {
         ])
     }
 
-    /// Returns nil if the user may not read the registry's configuration.
+    /// Returns a compatibility level, or nil if the user may not read the registry's configuration.
     private func compatibilityLevel(of subject: String?) async throws(APIError) -> String? {
         do {
             return try await registry().call { client throws(RegistryClientError) in

@@ -4,7 +4,7 @@ internal import Model
 internal import Ports
 internal import TextFormats
 
-/// One authenticated request to a route of the API. The routes are methods of this type.
+/// One authenticated request to the console's API. Each route is implemented as a method of this type.
 struct Call: Sendable {
     let parameters: Parameters
     let identity: Identity
@@ -15,7 +15,7 @@ struct Call: Sendable {
     var view: ClusterView { identity.view }
     var admin: Admin { identity.view.admin }
 
-    /// Returns the topic, or throws the broker's reason why the user cannot see it.
+    /// Returns the topic. If the topic is missing or hidden, this method throws the broker's error.
     func topic(named name: Identifier) async throws -> (topic: Topology.Topic, in: Topology) {
         var topology = try await view.topology.value()
         if topology[name] == nil {
@@ -34,13 +34,14 @@ struct Call: Sendable {
 struct Route: Sendable {
     enum Effect: Sendable {
         case read
-        /// A read of records, of which only a few may run at the same time.
+        /// A read of records, which has a low concurrency limit.
         case scan
-        /// A read of many records, of which even fewer may run at the same time.
+        /// A read of many records, which has the lowest concurrency limit.
         case export
         /// A change. A read-only console rejects it, and the audit log records it.
         case write
-        /// A change that also needs confirmation. The function returns the expected value, or nil if none is needed.
+        /// A change that also needs confirmation. The function returns the text that the user must enter, or nil if no
+        /// confirmation is needed.
         case destructive(@Sendable (Parameters) throws(APIError) -> String?)
 
         /// A destructive change that is confirmed by repeating one of its parameters.

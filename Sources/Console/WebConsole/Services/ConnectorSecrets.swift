@@ -14,7 +14,7 @@ struct ConnectorSecrets {
         "name", "connector.class", "tasks.max", "topics", "topics.regex", "key.converter",
         "value.converter", "header.converter",
     ]
-    /// Shorter secrets are not replaced in messages, because they also occur in ordinary words.
+    /// The minimum length of a secret that is masked in messages. Shorter values also occur in ordinary words.
     private static let quotedLengthMin = 4
 
     /// The settings that the connector's plug-in declares with the type PASSWORD.

@@ -1,6 +1,7 @@
 /// The differences between two texts, line by line.
 enum LineDiff {
-    /// The comparison is quadratic in the worst case. Larger changes are shown as a replacement of all changed lines.
+    /// The maximum number of lines to compare, because the comparison is quadratic in the worst case. A larger change
+    /// is shown as a replacement of all changed lines.
     private static let comparedLinesMax = 3_000
 
     /// Returns all lines of both texts, each marked as common (a space), removed (`-`) or added (`+`).

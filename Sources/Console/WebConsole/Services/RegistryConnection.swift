@@ -22,7 +22,7 @@ final class RegistryConnection: Sendable {
         client = SchemaRegistryClient(configuration)
     }
 
-    /// Runs a call of the registry client.
+    /// Runs a blocking call of the registry client on a worker thread.
     func call<Output: Sendable>(
         _ body: @escaping @Sendable (SchemaRegistryClient) throws(RegistryClientError) -> Output
     ) async throws(APIError) -> Output {
@@ -76,7 +76,8 @@ final class RegistryConnection: Sendable {
     }
 }
 
-/// Decodes the records of one read. Binary data can resemble a schema ID, so the look-ups are limited.
+/// A schema-aware decoder for the records of one read. Binary data can resemble a schema ID, so the number of registry
+/// look-ups is limited.
 @ScanActor private final class TopicDecoder {
     private static let failuresMax = 10
     private static let lookUpsMax = 200

@@ -77,8 +77,8 @@ extension ConsoleSettings {
         ["://0.0.0.0:", "://[::]:", "://:"].reduce(url) { $0.replacing($1, with: "://127.0.0.1:") }
     }
 
-    /// A container may advertise an address that only its host can reach. TLS listeners are excluded, because their
-    /// certificates name the advertised host.
+    /// Maps the node's advertised addresses to its bound addresses. A container may advertise an address that only its
+    /// host can reach. TLS listeners are excluded, because their certificates name the advertised host.
     private static func localAddresses(of node: NodeConfiguration) -> [ServerAddress: ServerAddress]
     {
         var addresses: [ServerAddress: ServerAddress] = [:]

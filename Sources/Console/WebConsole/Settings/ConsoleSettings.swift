@@ -12,7 +12,7 @@ public struct ConsoleSettings: Sendable {
         let roles: [String]
         /// Returns the changes that the node has replayed from the metadata log.
         let recentChanges: @Sendable () async -> ClusterChangeLog
-        /// Returns the principal that the brokers assign to a credential, or nil if they assign none.
+        /// Returns the principal that the brokers assign to a credential, or nil if they assign no principal.
         let principal: @Sendable (LoginCredential) async -> Identifier?
         /// The addresses on which the node listens, by the advertised addresses that lead to them.
         let localAddresses: [ServerAddress: ServerAddress]
@@ -20,9 +20,11 @@ public struct ConsoleSettings: Sendable {
 
     /// The host name or address to which the HTTP listener is bound. The empty string means all interfaces.
     public var boundHost: String
-    /// Returns the way to connect to the cluster. The console calls it again every few seconds.
+    /// Returns the console's connection settings for the cluster. The console calls this function again every few
+    /// seconds.
     public var cluster: @Sendable () async -> ClusterAccess
-    /// Whether users may change the cluster. Nil allows it if they must log in, or if `isBoundToLoopback`.
+    /// Whether users may change the cluster. With nil, changes are allowed if users must log in or if
+    /// `isBoundToLoopback` is true.
     public var allowsWrites: Bool?
     /// The host names that the `Host` and `Origin` headers may contain. IP addresses and `localhost` need no entry.
     public var allowedHosts: [String] = []

@@ -2,14 +2,14 @@ internal import ClientRuntime
 internal import Configuration
 internal import Model
 
-/// Selects the broker listener to which a node's console connects.
+/// The selection of the broker listener to which a node's console connects.
 ///
-/// If any listener authenticates its clients, the console never uses one that does not. An unauthenticated
+/// If any listener authenticates its clients, the console never uses a listener that does not. An unauthenticated
 /// inter-broker listener usually belongs to a super user, so it would bypass every ACL.
 struct ListenerChoice {
     let node: NodeConfiguration
     let trustStore: TLSSettings.Store?
-    /// Whether the console uses HTTPS or a loopback address. Only then does it accept private keys.
+    /// Whether the console uses HTTPS or a loopback address. The console accepts private keys only in that case.
     let isConfidential: Bool
     /// The endpoints of all registered brokers.
     let registered: [Endpoint]
@@ -25,7 +25,7 @@ struct ListenerChoice {
                 ?? .unavailable(
                     "No broker has the listener \(name). Correct console.listener.name.")
         }
-        // Brokers must be able to reach the inter-broker listener, which is not true of the others.
+        // Prefer the inter-broker listener, because it is the only listener that brokers are guaranteed to reach.
         let ordered = endpoints.filter { $0.listener == node.interBrokerListener } + endpoints
         let chosen =
             ordered.first { !saslMethods(of: $0).isEmpty } ?? ordered.first(
@@ -53,7 +53,8 @@ struct ListenerChoice {
         guard node.settings.text("delegation.token.secret.key")?.isEmpty == false,
             case .scram(let scram)? = usable.first
         else { return methods }
-        // The form preselects the first method. The users of a Kerberos cluster usually have no password for it.
+        // The login form preselects the first method. Kerberos users usually have no password, so the delegation token
+        // comes first for them.
         return enabled.contains(.gssapi)
             ? [.delegationToken(scram)] + methods : methods + [.delegationToken(scram)]
     }
@@ -62,7 +63,8 @@ struct ListenerChoice {
         endpoint.securityProtocol == .ssl && isOwn(endpoint) && authenticates(endpoint)
     }
 
-    /// The registration of another node's TLS listener does not show whether it requires certificates.
+    /// Returns true if a listener may authenticate its clients. Another node's TLS listener is assumed to do so,
+    /// because its registration does not show whether it requires certificates.
     private func authenticates(_ endpoint: Endpoint) -> Bool {
         guard endpoint.securityProtocol == .ssl else { return endpoint.securityProtocol.usesSASL }
         guard isOwn(endpoint) else { return true }

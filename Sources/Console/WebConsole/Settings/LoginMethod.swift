@@ -8,7 +8,7 @@ public enum LoginMethod: Sendable {
     case accessToken(subjectClaim: String)
     /// The ID and the HMAC of a delegation token (KIP-48), which Kerberos users can create for themselves.
     case delegationToken(ScramMechanism)
-    /// A client certificate and its private key. It must be valid according to the listener's trust store.
+    /// A client certificate and its private key. The certificate must be valid according to the listener's trust store.
     case certificate(listener: String, trustStore: TLSSettings.Store?)
 
     /// Creates the method for one of `ClusterAccess.loginMechanisms`.

@@ -1,6 +1,6 @@
 internal import SchemaFormats
 
-/// The conversion between a `Datum` and a value of an Avro schema.
+/// A converter between a `Datum` and a value of an Avro schema.
 struct AvroMapping {
     let schema: AvroSchema
 
@@ -12,7 +12,8 @@ struct AvroMapping {
             if let (branch, inner) = enumCase(datum, among: branches) {
                 return .union(branch, try value(inner, as: branches[branch]))
             }
-            // The only branch besides null is selected even if it does not fit, because its error is more precise.
+            // If the union has only one non-null branch, that branch is selected even if the value does not fit it,
+            // because the resulting error is more precise.
             let others = branches.indices.filter { !isNull(branches[$0]) }
             guard
                 let branch = branches.firstIndex(where: { fits(datum, $0) })
@@ -25,7 +26,7 @@ struct AvroMapping {
         case (.array, .bytes(let bytes)):
             return try value(.array(bytes.map { .integer(Int128($0)) }), as: id)
         case (.map(let values), .object(let members)):
-            // Equal values must have equal bytes, as partitioning and joins require.
+            // The keys are sorted so that equal values have equal bytes, as partitioning and joins require.
             return .map(
                 try members.sorted { $0.key < $1.key }.map { key, member throws(MappingError) in
                     AvroValue.Entry(key: key, value: try value(member, as: values))
@@ -50,7 +51,7 @@ struct AvroMapping {
         var values: [AvroValue] = []
         for field in fields {
             do throws(MappingError) {
-                // Synthesized conformances omit a property that is nil.
+                // A synthesized `Encodable` conformance omits a property that is nil.
                 if let datum = members[field.name] ?? (isNullable(field.type) ? .null : nil) {
                     values.append(try value(datum, as: field.type))
                 } else if let defaultValue = field.defaultValue {

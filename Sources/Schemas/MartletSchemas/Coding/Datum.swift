@@ -1,20 +1,20 @@
-/// A value on its way between a `Codable` type and a schema. Unlike JSON, it has bytes and non-finite numbers.
+/// The intermediate form of a value between a `Codable` type and a schema format. Unlike JSON, a `Datum` can hold bytes
+/// and non-finite numbers.
 enum Datum {
     case null
     case bool(Bool)
-    /// An integer of any of Swift's types up to 64 bits.
     case integer(Int128)
     case double(Double)
     case string(String)
     case bytes([UInt8])
     case array([Datum])
     case object([String: Datum])
-    /// A value with two representations, of which the Swift type selects one: the text, or `other`.
+    /// A value that decodes as `text` into a `String`, and as `other` into any other Swift type.
     indirect case either(text: String, other: Datum)
     /// A value of a union with several branches, and the names that a Swift enum may use for its branch.
     indirect case branch(names: [String], Datum)
 
-    /// The maximum nesting of an encoded value. It also ends a cycle of objects.
+    /// The maximum nesting depth of an encoded value. The limit also stops the encoding of a reference cycle.
     static let depthMax = 100
 
     /// The contents of `bytes`, or of an array of small integers, which is how Foundation's `Data` encodes itself.

@@ -1,6 +1,5 @@
 internal import Serialization
 
-/// A `Decoder` that reads a `Datum`.
 struct DatumDecoder: TreeDecoder {
     private let datum: Datum
     /// The names of the union branch that contains `datum`, if any.
@@ -16,7 +15,8 @@ struct DatumDecoder: TreeDecoder {
     func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
         let members: [String: Datum]? =
             if case .object(let members) = datum { members } else { nil }
-        // An enum with associated values has a key for the branch. A dictionary accepts every key.
+        // An enum with associated values has a coding key for the branch, but accepts no arbitrary key. A dictionary
+        // accepts every key, including the empty string.
         if let name = branchNames.first(where: { Key(stringValue: $0) != nil }),
             Key(stringValue: "") == nil,
             members?.keys.contains(where: { Key(stringValue: $0) != nil }) != true

@@ -1,6 +1,6 @@
 internal import SchemaFormats
 
-/// The conversion between a `Datum` and a Protobuf message. A property may have a field's name or its JSON name.
+/// A converter between a `Datum` and a Protobuf message. A property may have a field's name or its JSON name.
 struct ProtobufMapping {
     let types: ProtobufTypes
 
@@ -33,7 +33,7 @@ struct ProtobufMapping {
     {
         switch (datum, types.mapEntry(of: field)) {
         case (.object(let members), let entry?):
-            // Equal values must have equal bytes, as partitioning and joins require.
+            // The keys are sorted so that equal values have equal bytes, as partitioning and joins require.
             return .list(
                 try members.sorted { $0.key < $1.key }.map { text, member throws(MappingError) in
                     let key: Datum =
@@ -82,8 +82,8 @@ struct ProtobufMapping {
 
     // MARK: From Protobuf
 
-    /// The number of fields that one message may expand to, in addition to a multiple of its size. An empty message
-    /// occupies two bytes but has a value for each field.
+    /// The number of fields that decoding may still create. The limit is necessary because an empty nested message
+    /// occupies only two bytes but expands to a value for each of its fields.
     private var budget: Int
 
     init(types: ProtobufTypes, payloadSize: Int = 0) {
@@ -91,7 +91,8 @@ struct ProtobufMapping {
         budget = 250_000 + 8 * payloadSize
     }
 
-    /// Converts fields by their numbers, so another version of the message may have decoded them.
+    /// Converts decoded fields to a `Datum`. Fields are matched by number, so they may have been decoded with another
+    /// version of the message.
     mutating func datum(_ fields: ProtobufValue.Fields, as message: ProtobufMessage)
         throws(MappingError) -> Datum
     {

@@ -4,14 +4,14 @@ internal import TextFormats
 
 /// The result of checking a new schema against the versions of a subject.
 struct CompatibilityReport {
-    /// A difference between the new schema and one version.
+    /// An incompatibility between the new schema and one existing version.
     private struct Finding {
         let difference: Incompatibility
         let version: Int32
-        /// Whether the new schema is the reader. Otherwise the old version is.
+        /// True if the new schema is the reader, and false if the existing version is the reader.
         let isBackward: Bool
 
-        /// The text in the form of Confluent's messages. Tools parse its first three members.
+        /// The finding in the format of Confluent's messages. Tools parse the first three members of the text.
         var message: String {
             let example = difference.example.map { ", example:'\($0)'" } ?? ""
             let reader = isBackward ? "the new schema" : "version \(version)"
@@ -39,10 +39,11 @@ struct CompatibilityReport {
 
     private let config: SubjectConfig
     private var findings: [Finding] = []
-    /// The first version that the new schema is incompatible with. Earlier versions are not checked.
+    /// The newest version that the new schema is incompatible with. The check stops at this version.
     private var conflicting: StoredVersion?
 
-    /// - Parameter versions: The versions in ascending order. The level decides which of them are checked.
+    /// Checks `candidate` against the versions that the compatibility level selects from `versions`, which must be in
+    /// ascending order.
     init(
         of candidate: Candidate, against versions: [StoredVersion], config: SubjectConfig,
         handler: RequestHandler
@@ -131,7 +132,8 @@ struct CompatibilityReport {
                 + "\"\(subject)\", details: [\(messages.joined(separator: ", "))]")
     }
 
-    /// Checks the metadata property `confluent:reserved`: no field may use a reserved name, and no name is released.
+    /// Enforces the metadata property `confluent:reserved`: no field may use a reserved name, and a name that was
+    /// reserved must stay reserved.
     private static func reservedFieldConflicts(
         of content: SchemaContent, after previous: StoredVersion?
     ) -> [Finding] {

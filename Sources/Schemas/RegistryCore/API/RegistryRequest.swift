@@ -5,7 +5,7 @@ internal import TextFormats
 
 /// An endpoint of the REST API.
 struct Route: Sendable {
-    /// The work that a request causes, which decides where and when the service runs it.
+    /// The cost class of a request, which determines when and on which thread the service runs the request.
     enum Cost: Sendable {
         /// The response is a constant, and needs no credentials.
         case probe
@@ -17,7 +17,6 @@ struct Route: Sendable {
         case expensive
     }
 
-    /// A method of `RequestHandler`.
     typealias Endpoint = @Sendable (RequestHandler) -> () throws(RegistryError) -> Reply
 
     let cost: Cost
@@ -47,7 +46,7 @@ public struct RegistryRequest: Sendable {
     /// The context of a path that starts with `/contexts/{context}/`.
     let context: Identifier?
 
-    /// Throws if there is no such endpoint, or if the client's content types are not supported.
+    /// Matches a request to its endpoint. Throws if no endpoint matches, or if a content type is unsupported.
     public init(_ http: HTTPRequest) throws(RegistryError) {
         let hasContext = http.segments.count > 2 && http.segments[0] == "contexts"
         context = hasContext ? Self.context(named: http.segments[1]) : nil
@@ -95,7 +94,7 @@ public struct RegistryRequest: Sendable {
     /// True if the request may run again after an attempt with an unknown outcome.
     public var isIdempotent: Bool { http.method != "DELETE" }
 
-    /// Returns the content type for the response to `http`, even if the client accepts none.
+    /// Returns the content type of the response to `http`. The default applies if the client accepts no supported type.
     public static func responseType(for http: HTTPRequest) -> String {
         acceptedType(of: http) ?? contentTypes[0]
     }

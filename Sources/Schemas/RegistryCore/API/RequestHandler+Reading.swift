@@ -44,8 +44,8 @@ extension RequestHandler {
         }
     }
 
-    /// Returns the schema with the ID in the path. The parameter `subject` selects the context. If it is unqualified,
-    /// other contexts that have a subject of that name are searched too, because serializers know no context.
+    /// Returns the schema with the ID in the path. The query parameter `subject` selects the context. Serializers send
+    /// unqualified subjects, so for an unqualified subject this method also searches the other contexts.
     private func registration() throws(RegistryError) -> SchemaStore.Registration {
         guard let id = Int32(request.parameters[0]) else {
             throw RegistryError(.notFound, "HTTP 404 Not Found")
@@ -66,12 +66,13 @@ extension RequestHandler {
         return found
     }
 
-    /// Returns the schemas with the GUID in the path, ordered by context. There is at least one.
+    /// Returns the schemas with the GUID in the path, ordered by context. Throws if the client can see no such schema.
     private func registrationsByGUID() throws(RegistryError) -> [SchemaStore.Registration] {
         let guid = UUID(guidText: request.parameters[0])
         let ids = Set(guid.flatMap { store.idsByGUID[$0] } ?? [])
         let found = ids.flatMap { store.registrations[$0] ?? [] }.filter { $0.schema.guid == guid }
-        // A GUID follows from the content, so a different error would confirm a guess about a hidden schema.
+        // A GUID is derived from the schema's content. A hidden schema therefore gets the same error as an unknown
+        // schema, or else a client could confirm a guess about its content.
         let visible = found.filter(isVisible)
         guard !visible.isEmpty else { throw RegistryError(.schemaNotFound, "Schema not found") }
         return visible.sorted { ($0.context, $0.schema.id) < ($1.context, $1.schema.id) }
@@ -179,7 +180,7 @@ extension RequestHandler {
         }.sorted()
     }
 
-    /// Returns the version that the path names.
+    /// Returns the subject version that the request path specifies.
     private func storedVersion(includingDeleted: Bool) throws(RegistryError) -> StoredVersion {
         let (subject, number) = (try subject(for: .describe), try versionNumber())
         if let found = store.version(number, of: subject, includingDeleted: includingDeleted) {
@@ -209,7 +210,7 @@ extension RequestHandler {
             .merging(try formatted(schema, in: context).json())
     }
 
-    /// Returns a schema in the requested `format`. A format that its type does not have is ignored.
+    /// Returns a schema in the requested `format`. A format that the schema type does not support is ignored.
     private func formatted(_ schema: StoredSchema, in context: Identifier) throws(RegistryError)
         -> SchemaContent
     {

@@ -54,7 +54,8 @@ extension RequestHandler {
             content, under: subject, id: id.flatMap { $0 >= 0 ? $0 : nil }, version: version ?? 0)
     }
 
-    /// - Parameter version: The version that the client expects: 0 for any, and -1 for the latest or a new one.
+    /// Registers a schema in READWRITE mode. `version` is the version that the client expects: 0 for any version, and
+    /// -1 for the latest version or a new version.
     private func register(
         _ content: SchemaContent, under subject: Subject, id: Int32?, version: Int32
     ) throws(RegistryError) -> Reply {
@@ -159,7 +160,7 @@ extension RequestHandler {
         return highest + 1
     }
 
-    /// Returns the ID that the context has for this content, or else its next unused ID.
+    /// Returns the existing schema ID of this content in the context, or else the context's next unused ID.
     private func id(for content: SchemaContent, in context: Identifier) throws(RegistryError)
         -> Int32
     {
@@ -187,7 +188,8 @@ extension RequestHandler {
 // MARK: - Candidates
 
 extension RequestHandler {
-    /// Parses a body that contains a schema. Escaping can make a body several times larger than its schema.
+    /// Parses a request body that contains a schema. JSON escaping can make the body several times larger than the
+    /// schema, so the size limit is four times `schema.max.bytes`.
     func schemaBody() throws(RegistryError) -> JSONValue {
         guard request.http.body.count / 4 <= settings.schemaBytesMax else { throw tooLarge }
         return try request.body()
@@ -200,7 +202,8 @@ extension RequestHandler {
                 + "\(settings.schemaBytesMax) bytes (schema.max.bytes). Split it with references.")
     }
 
-    /// Parses the schema of a request. If it has only metadata or rules, they apply to the subject's latest schema.
+    /// Parses the schema of a request. If the request has only metadata or rules, they apply to the subject's latest
+    /// schema.
     func candidate(_ sent: SchemaContent, for subject: Subject, isNew: Bool) throws(RegistryError)
         -> Candidate
     {
@@ -230,7 +233,8 @@ extension RequestHandler {
         return Candidate(content: content, parsed: parsed, isNormalized: isNormalized)
     }
 
-    /// Merges the configured metadata and rules into a schema. One that has none inherits those of the latest version.
+    /// Merges the configured metadata and rules into a schema. A schema that is registered without metadata or rules
+    /// inherits them from the subject's latest version.
     func applyingContract(to sent: SchemaContent, of subject: Subject) -> SchemaContent {
         let (config, latest) = (
             config(of: subject), store.version(SchemaStore.latest, of: subject)?.schema.content

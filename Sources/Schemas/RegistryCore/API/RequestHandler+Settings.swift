@@ -48,7 +48,8 @@ extension RequestHandler {
             deleted.json(), writing: store.configs[scope] == nil ? [] : [.config(scope, nil)])
     }
 
-    /// Returns the scope in the path. A client may read the settings of each context that it can list.
+    /// Returns the subject or context in the request path, if the client may read its settings. A client may read the
+    /// settings of every context that it can list.
     private func readableScope() throws(RegistryError) -> Subject {
         if !scope.name.isEmpty || visibleContexts(among: [scope.context]).isEmpty {
             try authorize(.describe, on: scope)
@@ -87,7 +88,7 @@ extension RequestHandler {
                 .invalidMode,
                 "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT.")
         }
-        // An import chooses IDs, which all subjects of the context share.
+        // In IMPORT mode the client chooses schema IDs, which all subjects of the context share.
         if mode == .import { try authorize(.alterConfigs, on: scope.contextScope) }
         try checkModeIsMutable()
         var records: [RegistryRecord] = []

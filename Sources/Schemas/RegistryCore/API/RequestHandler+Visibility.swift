@@ -5,8 +5,8 @@ extension RequestHandler {
     /// Throws unless the client may describe all subjects that a schema refers to, directly or indirectly.
     ///
     /// Every response that depends on the parsed schema needs this check, because the parsed schema includes the
-    /// referenced schemas. The search ends at a denied subject, so the error names only a subject that a readable
-    /// schema names too.
+    /// referenced schemas. The search stops at the first denied subject, so the error reveals only a name that the
+    /// client can already read.
     func authorizeReferences(of content: SchemaContent, in context: Identifier)
         throws(RegistryError)
     {
@@ -29,7 +29,7 @@ extension RequestHandler {
         }
     }
 
-    /// Returns the contexts among `candidates` that the client may know of.
+    /// Returns the contexts among `candidates` that the client is allowed to see.
     ///
     /// A context is visible if the client may describe the schemas topic or a subject of the context. The default
     /// context and the global context are always visible.

@@ -2,30 +2,30 @@ public import Model
 internal import SchemaFormats
 internal import TextFormats
 
-/// The settings that affect responses. Names in brackets are the corresponding properties.
+/// The registry settings that affect the responses of the REST API.
 public struct RegistrySettings: Hashable, Sendable {
-    /// The version of Confluent's registry whose API this one implements.
+    /// The version of Confluent's registry whose API this registry implements.
     static let apiVersion = "8.1.0"
 
-    /// [`kafkastore.topic`]
+    /// The name of the schemas topic (`kafkastore.topic`).
     public var topic: Identifier = "_schemas"
-    /// [`schema.registry.group.id`]
+    /// The group in which the instances elect the writer (`schema.registry.group.id`).
     public var groupID: Identifier = "schema-registry"
-    /// [`schema.compatibility.level`]
+    /// The default compatibility level (`schema.compatibility.level`).
     public var defaultLevel = CompatibilityLevel.backward
-    /// [`schema.validate.fields`]
+    /// Whether reserved field names are enforced by default (`schema.validate.fields`).
     public var validatesFields = false
-    /// [`mode.mutability`]
+    /// Whether clients may change modes (`mode.mutability`).
     public var allowsModeChanges = true
-    /// [`schema.max.bytes`]
+    /// The maximum size of a schema in bytes (`schema.max.bytes`).
     public var schemaBytesMax = 1_000_000
-    /// [`schema.search.default.limit`] The number of entries that `GET /schemas` returns without a `limit`.
+    /// The number of entries that `GET /schemas` returns by default (`schema.search.default.limit`).
     public var searchLimitDefault = 1_000
-    /// [`schema.search.max.limit`] The highest `limit` of `GET /schemas`.
+    /// The maximum number of entries that `GET /schemas` returns (`schema.search.max.limit`).
     public var searchLimitMax = 1_000
     /// The size limit in bytes of a list in a response.
     var listBytesMax = 32 << 20
-    /// The ID of the Kafka cluster. The service fills it in.
+    /// The ID of the Kafka cluster, which `RegistryService` sets for each request.
     public var kafkaClusterID = ""
 
     public init() {}
@@ -44,12 +44,13 @@ public enum RegistryDecision: Hashable, Sendable {
 
     case success(Success)
     case failure(RegistryError)
-    /// The request succeeds once the records are in the log. They are valid only if the store has not changed.
+    /// The request succeeds once the records are in the log. The records are valid only for the revision of the store
+    /// that the request was evaluated against.
     case write([EncodedRecord], then: Success)
-    /// The request must be decided again with the client's permissions on these topics.
+    /// The request must be evaluated again with the client's permissions on these topics.
     case needsPermissions([Identifier])
 
-    /// Decides a request. This function changes no state.
+    /// Evaluates a request against the store, without changing any state.
     ///
     /// - Parameters:
     ///   - permissions: The client's permissions as far as they are known, or nil if all requests are allowed.
@@ -86,7 +87,8 @@ public enum RegistryDecision: Hashable, Sendable {
 }
 
 extension SchemaStore {
-    /// Returns the records that preserve the highest IDs if `records` remove schemas and the topic is compacted.
+    /// Returns the records that preserve each context's highest schema ID, which compaction would otherwise lose when
+    /// `records` remove a schema.
     fileprivate func highestIDRecords(before records: [RegistryRecord]) -> [RegistryRecord] {
         var contexts = unrecordedContexts
         for case .schema(let place, let schema) in records {
@@ -113,13 +115,14 @@ struct Reply {
     }
 }
 
-/// The evaluation of one request. Its extensions implement the endpoints.
+/// The handler of one REST request. The extensions of this class implement the endpoints.
 final class RequestHandler {
     let request: RegistryRequest
     let store: SchemaStore
     let settings: RegistrySettings
     private let permissions: TopicPermissions?
-    /// The topics whose permissions were needed but are not known. The outcome is void if there are any.
+    /// The topics for which the handler needed permissions that have not been loaded. If this set is not empty, the
+    /// handler's result is discarded.
     fileprivate private(set) var unknownTopics: Set<Identifier> = []
 
     fileprivate init(
@@ -138,7 +141,8 @@ final class RequestHandler {
 
     // MARK: Authorization
 
-    /// Returns true if the client may perform an operation on a subject. A context follows the schemas topic.
+    /// Returns true if the client may perform an operation on a subject. For a context, the ACLs of the schemas topic
+    /// apply.
     func isAllowed(_ operation: AclOperation, on scope: Subject) -> Bool {
         guard let permissions else { return true }
         guard let bits = permissions[topic(of: scope)] else {
@@ -177,7 +181,7 @@ final class RequestHandler {
     func subject(for operation: AclOperation) throws(RegistryError) -> Subject {
         var subject = resolvingAlias(scope)
         if checksPermissions, topic(of: subject) != topic(of: scope) {
-            // Errors and responses name the target, which is a part of the alias's configuration.
+            // Responses reveal the alias's target, so the client needs permission to describe the alias.
             try authorize(.describe, on: scope)
             // The owner of the alias must not be able to redirect a deletion by a user who has more permissions.
             if operation == .delete { subject = scope }
@@ -217,7 +221,7 @@ final class RequestHandler {
     /// Returns the elements that the parameters `offset` and `limit` select, as an array.
     ///
     /// - Parameter limit: A replacement for the parameter `limit`.
-    /// - Throws: If the array is too large. A client would mistake a shortened one for the end of the list.
+    /// - Throws: If the array is too large. A client would mistake a truncated array for the end of the list.
     func page<Element>(
         _ elements: [Element], limit: Int? = nil,
         _ json: (Element) throws(RegistryError) -> JSONValue

@@ -14,7 +14,7 @@ extension JSONValue {
         merging(JSONValue(fields: fields))
     }
 
-    /// The value of a number, or of a string that contains one. Confluent's registry accepts both.
+    /// The integer value of a JSON number or of a numeric string. Confluent's registry accepts both forms.
     var int32: Int32? {
         number?.int64.flatMap { Int32(exactly: $0) } ?? string.flatMap { Int32($0) }
     }

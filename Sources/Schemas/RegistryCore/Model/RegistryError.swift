@@ -41,7 +41,6 @@ public struct RegistryError: Error, Hashable, Sendable, CustomStringConvertible 
         case unknownLeader = 50004
         case unavailable = 503
 
-        /// The HTTP status.
         public var status: Int { rawValue < 1_000 ? rawValue : rawValue / 100 }
     }
 
@@ -52,7 +51,7 @@ public struct RegistryError: Error, Hashable, Sendable, CustomStringConvertible 
         (self.code, self.description) = (code, description)
     }
 
-    /// The body of the response.
+    /// The JSON body of the error response.
     public var body: String {
         JSONValue(fields: ["error_code": .integer(code.rawValue), "message": .string(description)])
             .text()

@@ -2,16 +2,16 @@ internal import TextFormats
 
 /// The `ruleSet` of a data contract. The registry validates, stores and merges rules, and clients run them.
 struct RuleSet: Hashable, Sendable {
-    /// The lists of rules, and the modes that each allows.
+    /// The names of the rule lists, and the rule modes that each list allows.
     private static let lists: [(name: String, modes: [String])] = [
         ("migrationRules", ["UPGRADE", "DOWNGRADE", "UPDOWN"]),
         ("domainRules", ["WRITE", "READ", "WRITEREAD"]),
         ("encodingRules", ["WRITE", "READ", "WRITEREAD"]),
     ]
 
-    /// The rules of each of `lists`, with their members in a fixed order.
+    /// The rules of each list, in the order of `lists`. The members of each rule are in a fixed order.
     private var rules: [[JSONValue]]
-    /// The side that runs the rules.
+    /// The `enableAt` member, which specifies whether clients or servers run the rules.
     private var enableAt: JSONValue?
 
     init(_ json: JSONValue) throws(RegistryError) {
@@ -86,7 +86,8 @@ struct RuleSet: Hashable, Sendable {
         }
     }
 
-    /// Merges layers. A rule replaces the rule of the same name in an earlier layer. Returns nil if all are nil.
+    /// Merges rule sets. A rule replaces the rule with the same name from an earlier set. Returns nil if every rule set
+    /// is nil.
     static func merging(_ layers: RuleSet?...) -> RuleSet? {
         layers.compactMap { $0 }.reduce(nil) { (earlier: RuleSet?, layer) in
             guard var merged = earlier else { return layer }

@@ -4,16 +4,17 @@ internal import Model
 internal import SchemaFormats
 internal import TextFormats
 
-/// Everything that a schema ID stands for. Within a context, equal contents have the same ID.
+/// The content that a schema ID identifies. Within a context, equal contents have the same ID.
 struct SchemaContent: Hashable, Sendable {
     var type: SchemaType
-    /// The schema. As an `Identifier`, it is compared byte by byte.
+    /// The schema text. Its type is `Identifier`, so that comparisons are byte by byte.
     var text: Identifier
     var references: [SchemaReference]
     var metadata: SchemaMetadata?
     var ruleSet: RuleSet?
 
-    /// Reads the members that request bodies and the values of SCHEMA records share. A missing schema is empty.
+    /// Reads the members that request bodies and the values of SCHEMA records share. A missing `schema` member yields
+    /// an empty text.
     init(_ json: JSONValue) throws(RegistryError) {
         let typeName = json.field("schemaType").map { $0.string ?? $0.text() } ?? ""
         guard let type = typeName.isEmpty ? .avro : SchemaType(rawValue: typeName) else {
@@ -74,7 +75,7 @@ struct SchemaContent: Hashable, Sendable {
 }
 
 extension UUID {
-    /// The form of RFC 9562, in which the REST API prints GUIDs.
+    /// The UUID in the text form of RFC 9562, which the REST API uses for GUIDs.
     var guidText: String {
         func digits(_ value: UInt64, _ count: Int) -> String {
             String(String(value & (1 << (4 * count) - 1) | 1 << (4 * count), radix: 16).dropFirst())

@@ -68,7 +68,7 @@ struct SchemaMetadata: Hashable, Sendable {
         return Set(names.map { $0.filter { !$0.isWhitespace } }.filter { !$0.isEmpty })
     }
 
-    /// Merges layers, of which the later ones take precedence. Returns nil if all are nil.
+    /// Merges metadata. Later arguments take precedence. Returns nil if every argument is nil.
     static func merging(_ layers: SchemaMetadata?...) -> SchemaMetadata? {
         layers.compactMap { $0 }.reduce(nil) { (merged: SchemaMetadata?, layer) in
             var merged = merged ?? SchemaMetadata()

@@ -5,12 +5,12 @@ public struct Subject: Hashable, Comparable, Sendable, CustomStringConvertible {
     static let defaultContext: Identifier = "."
     /// The context whose configuration and mode are the defaults of all contexts. It has no subjects.
     static let globalContext: Identifier = ".__GLOBAL"
-    /// The scope of `/config` and `/mode`.
+    /// The default context as a scope. `/config` and `/mode` without a subject apply to this scope.
     static let root = Subject(context: defaultContext, name: "")
 
-    /// The context, which starts with a dot.
+    /// The name of the context, which starts with a dot.
     public let context: Identifier
-    /// The name within the context.
+    /// The subject name without its context.
     public let name: Identifier
 
     init(context: Identifier, name: Identifier) { (self.context, self.name) = (context, name) }
@@ -34,7 +34,7 @@ public struct Subject: Hashable, Comparable, Sendable, CustomStringConvertible {
         context == Self.defaultContext ? name.text : ":\(context):\(name)"
     }
 
-    /// The scope of the whole context.
+    /// The scope that covers this subject's whole context.
     var contextScope: Subject { Subject(context: context, name: "") }
 
     /// The topic whose ACLs apply to this subject (decision 0126). Subjects `T-key` and `T-value` belong to topic `T`,
@@ -83,7 +83,7 @@ public struct Subject: Hashable, Comparable, Sendable, CustomStringConvertible {
     }
 }
 
-/// One version of a subject.
+/// A subject together with a version number.
 struct SubjectVersion: Hashable, Comparable, Sendable {
     let subject: Subject
     let version: Int32

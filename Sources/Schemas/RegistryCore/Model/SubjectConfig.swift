@@ -1,7 +1,7 @@
 internal import SchemaFormats
 internal import TextFormats
 
-/// The versions that a new schema must be compatible with, and the direction.
+/// A compatibility level, which determines the versions that a new schema is checked against, and in which direction.
 public enum CompatibilityLevel: String, CaseIterable, Sendable {
     case none = "NONE"
     case backward = "BACKWARD"
@@ -25,11 +25,11 @@ public enum CompatibilityLevel: String, CaseIterable, Sendable {
     }
 }
 
-/// The changes that a subject or a context accepts.
+/// The mode of a subject or a context, which determines the changes that the registry accepts for it.
 enum SubjectMode: String, Sendable {
     case readWrite = "READWRITE"
     case readOnly = "READONLY"
-    /// Like `readOnly`, and the modes of narrower scopes are ignored.
+    /// Read-only mode that also overrides the modes of the enclosed subjects.
     case readOnlyOverride = "READONLY_OVERRIDE"
     /// The client chooses IDs and versions, and compatibility is not checked.
     case `import` = "IMPORT"
@@ -39,7 +39,7 @@ enum SubjectMode: String, Sendable {
 
 /// The configuration of a subject or a context. A nil member is inherited from the enclosing scope.
 struct SubjectConfig: Hashable, Sendable {
-    /// The subject that requests for this subject are redirected to. It is not inherited.
+    /// The subject that requests for this subject are redirected to. The alias is not inherited.
     var alias: String?
     var normalize: Bool?
     /// Whether the property `confluent:reserved` is enforced.
@@ -47,7 +47,8 @@ struct SubjectConfig: Hashable, Sendable {
     var validateRules: Bool?
     var level: CompatibilityLevel?
     var policy: CompatibilityPolicy?
-    /// A metadata property. Only versions with the same value for it are compared.
+    /// The name of a metadata property. The compatibility check compares only versions that have the same value for
+    /// this property.
     var group: String?
     var defaultMetadata: SchemaMetadata?
     var overrideMetadata: SchemaMetadata?

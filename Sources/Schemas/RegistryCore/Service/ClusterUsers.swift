@@ -6,7 +6,7 @@ internal import SASL
 internal import Wire
 internal import WireMessages
 
-/// The authentication of HTTP clients as users of the cluster (decision 0126).
+/// An authenticator that verifies HTTP clients as users of the cluster (decision 0126).
 ///
 /// The registry connects to a broker with the client's credentials and requests the client's permissions over that
 /// connection. The broker therefore applies its own users, ACLs and super users.
@@ -36,7 +36,8 @@ final class ClusterUsers {
         }
         if let session = sessions[credentials], session.isUsable { return then(.accepted(session)) }
         guard pending[credentials] != nil || pending.count < Self.pendingLoginsMax else {
-            // The correct password could have matched a session above, so this attempt was a guess.
+            // This attempt counts as a failed login. Otherwise an attacker could test passwords against the cached
+            // sessions above without any limit.
             return then(
                 .unavailable(
                     cause: "Too many logins are in progress. Retry later.", countsAsFailure: true))
@@ -45,7 +46,7 @@ final class ClusterUsers {
         if pending[credentials]?.count == 1 { logIn(credentials, errors: []) }
     }
 
-    /// - Parameter errors: The error of each entry of `logins` that has been tried.
+    /// Tries the next entry of `logins`. `errors` has the error of each entry that has already failed.
     private func logIn(_ credentials: Credentials, errors: [RegistryError]) {
         let attempt = errors.count
         guard attempt < logins.count else {
@@ -96,11 +97,11 @@ final class ClusterUsers {
 final class UserSession {
     private static let requestTimeout = Duration.seconds(8)
     private static let topicsPerRequestMax = 500
-    /// The time for which permissions are reused.
+    /// How long loaded permissions are cached.
     private static let cacheLifetime = Duration.seconds(1)
 
     let createdAt: Instant
-    /// False after an error, so that the next request logs in again.
+    /// False after a request on this connection has failed, so that the user's next request logs in again.
     private(set) var isUsable = true
     private let client: LoopAdmin
     private var cache = TopicPermissions()

@@ -5,7 +5,7 @@ internal import Ports
 internal import Telemetry
 internal import WireMessages
 
-/// The driver of a `WriterElection`. It turns the effects into requests of the classic group protocol.
+/// The driver of a `WriterElection`. The driver turns the effects into requests of the classic group protocol.
 final class ElectionDriver {
     private var election: WriterElection
     private let groupID: Identifier
@@ -15,7 +15,7 @@ final class ElectionDriver {
     private let isWriterGauge: Gauge
     private var isClosed = false
 
-    /// Starts to join the group.
+    /// Creates the driver, which immediately starts to join the group.
     init(_ configuration: ServiceConfiguration, runtime: ClientRuntime, log: Log, metrics: Metrics)
     {
         election = WriterElection(configuration.election)

@@ -4,9 +4,9 @@ internal import Model
 internal import Ports
 internal import Synchronization
 
-/// A request that has not been responded to yet. It is confined to the service's event loop.
+/// An HTTP request that awaits its response. The object is confined to the service's event loop.
 final class PendingRequest {
-    /// The header that marks a forwarded request, which is not forwarded again. It grants no permissions.
+    /// The header that marks a forwarded request, which is not forwarded again. The header grants no permissions.
     static let forwardedHeader = "X-Forward"
 
     /// A flag that other threads can read.
@@ -21,7 +21,7 @@ final class PendingRequest {
     var session: UserSession?
     /// The client's permissions as far as they are known, or nil if authentication is off.
     var permissions: TopicPermissions?
-    /// The error to return if the deadline passes. Each step that waits sets it.
+    /// The error to return if the deadline passes. Each step that waits replaces this error with a more specific error.
     var timeoutError = RegistryError(
         .timeout, "The request timed out. Check the brokers, and retry.")
     private let loop: any EventLoop
@@ -35,7 +35,7 @@ final class PendingRequest {
         (self.request, deadline, self.loop, self.respond) = (
             request, loop.now + timeout, loop, respond
         )
-        // The steps time out at the deadline with errors of their own, which are more precise.
+        // This timer fires slightly after the deadline, so that a step's own, more precise timeout error comes first.
         timer = loop.scheduleTimer(at: deadline + .milliseconds(10)) { [self] in fail(timeoutError)
         }
     }
@@ -60,7 +60,7 @@ final class PendingRequest {
     }
 }
 
-/// The records that a request needs, as they were decided against one revision of the store.
+/// The records that a request must write, and the revision of the store that they were computed from.
 struct Change {
     let records: [EncodedRecord]
     let success: RegistryDecision.Success

@@ -85,8 +85,8 @@ extension RegistryService {
 // MARK: - Writing
 
 extension RegistryService {
-    /// Takes the next step for the first change in the queue. Its records are appended only if this instance holds the
-    /// fence and they were decided against the current store.
+    /// Advances the first change in the write queue. Its records are appended only if this instance holds the fence and
+    /// the store has not changed since the records were computed.
     private func writeFirst() {
         writeQueue.removeFirst(writeQueue.prefix { $0.request.isDone }.count)
         guard let (pending, change) = writeQueue.first else { return }
@@ -123,7 +123,7 @@ extension RegistryService {
         completion()
     }
 
-    /// Fences all earlier writers, and reads what they have written.
+    /// Appends a claim that fences all earlier writers, and reads the topic up to that claim.
     private func claim(for pending: PendingRequest) {
         schemaLog.createsTopic = true
         schemaLog.catchUp(until: pending.deadline) { [self] error in
@@ -158,7 +158,7 @@ extension RegistryService {
             guard let error else {
                 return append(records.dropFirst(next.count), of: change, for: pending)
             }
-            // The next claim makes the outcome known, and the request is then decided again.
+            // After the next claim, the log shows whether the batch was written, and the request is evaluated again.
             guard error.isFencing, pending.request.isIdempotent else {
                 return finishFirst { pending.fail(storeError(error)) }
             }

@@ -8,8 +8,8 @@ public import Telemetry
 
 /// One instance of the schema registry. It is confined to one event loop, and connects to the cluster on first use.
 ///
-/// A request is authenticated, waits until the store is up to date, and is then decided. If it needs records, it is
-/// queued on the writer or forwarded to it.
+/// A request is authenticated, waits until the store is up to date, and is then evaluated. A request that must write
+/// records is queued if this instance is the writer, and is otherwise forwarded to the writer.
 public final class RegistryService {
     /// Runs work on another thread, so that it does not delay look-ups. Returns false if too much work is pending.
     public typealias Offload = (@escaping @Sendable () -> Void) -> Bool
@@ -33,10 +33,10 @@ public final class RegistryService {
         configuration, store: store, runtime: runtime, log: log, metrics: metrics)
     lazy var appender = BatchAppender(configuration, runtime: runtime)
     private lazy var users = ClusterUsers(logins: configuration.logins, runtime: runtime)
-    /// The membership in the group, or nil until the instance has needed a writer.
+    /// This instance's membership in the election group, or nil until the instance first needs a writer.
     private(set) var election: ElectionDriver?
     var fence = WriterFence()
-    /// The requests that wait for this instance to write their records. The first one is in progress.
+    /// The requests that wait for this instance to write their records. The first request is in progress.
     var writeQueue: [(request: PendingRequest, change: Change)] = []
 
     public init(
@@ -57,7 +57,8 @@ public final class RegistryService {
     /// True if this instance is the elected writer.
     public var isWriter: Bool { election?.isWriter == true }
 
-    /// Creates the topic if it is missing, reads it and joins the group. Without this call, the first change does that.
+    /// Creates the schemas topic if it is missing, reads the topic and joins the election group. If this method is not
+    /// called, the first write request performs these steps.
     public func start(within limit: Duration, then: @escaping (RegistryError?) -> Void) {
         schemaLog.createsTopic = true
         schemaLog.catchUp(until: loop.now + limit) { [self] error in
@@ -80,14 +81,13 @@ public final class RegistryService {
         let deadline = loop.now + limit
         schemaLog.catchUp(until: deadline) { [self] error in
             guard error == nil, !schemaLog.isOpen else { return then(error) }
-            // The broker that has reported the topic as missing may not have learned of it yet.
+            // The broker that reported the topic as missing may have stale metadata, so check once more.
             loop.scheduleTimer(at: loop.now + limit / 10) {
                 self.schemaLog.catchUp(until: deadline, then: then)
             }
         }
     }
 
-    /// Returns the registry's audit log.
     public static func auditLog(writingTo log: Log) -> AuditLog {
         AuditLog(log, service: "registry")
     }
@@ -160,7 +160,7 @@ public final class RegistryService {
         return HTTPResponse(status: status, headers: [type], body: .bytes(body))
     }
 
-    /// Decides a request, after a short wait for the latest records. A look-up by ID waits only if the ID is unknown.
+    /// Evaluates a request after a short wait for the latest records. A look-up by ID waits only if the ID is unknown.
     private func begin(_ pending: PendingRequest) {
         guard !pending.request.isProbe else { return run(pending, isCurrent: true) }
         guard schemaLog.hasLoaded else { return runWhenCurrent(pending) }
@@ -179,7 +179,8 @@ public final class RegistryService {
         }
     }
 
-    /// - Parameter isCurrent: Whether the store is up to date. A failure is final only if it is.
+    /// Evaluates a request and responds. If the store may be outdated (`isCurrent` is false), a failed request is
+    /// evaluated again after the store has caught up.
     private func run(_ pending: PendingRequest, isCurrent: Bool) {
         decide(pending) { [self] decision, revision in
             switch decision {
@@ -193,7 +194,7 @@ public final class RegistryService {
         }
     }
 
-    /// Decides a request against the current store, and loads the permissions that this needs. `then` receives the
+    /// Evaluates a request against the current store, loading the client's permissions as needed. `then` receives the
     /// decision, which is never `needsPermissions`, and the revision of the store.
     func decide(_ pending: PendingRequest, then: @escaping (RegistryDecision, Int) -> Void) {
         guard !pending.isDone else { return then(.failure(pending.timeoutError), 0) }

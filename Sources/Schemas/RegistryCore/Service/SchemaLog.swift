@@ -11,22 +11,22 @@ final class SchemaLog {
 
     private struct Waiter {
         let timer: TimerID
-        /// The offset to read, or nil to wait for a round of `catchUp`.
+        /// The offset that must have been applied, or nil to wait until the reader has reached the end of the topic.
         let offset: Offset?
         let then: Completion
     }
 
     private static let retryBackoff = Duration.milliseconds(200)
 
-    /// The ID of the Kafka cluster, or an empty string until the first round has succeeded.
+    /// The ID of the Kafka cluster, or an empty string until the first metadata response arrives.
     private(set) var clusterID = ""
     /// True once the topic has been found and read.
     private(set) var isOpen = false
-    /// True once the store has been up to date.
+    /// True once the store has caught up with the topic for the first time.
     private(set) var hasLoaded = false
-    /// The time since which the store could not be brought up to date, or nil if no round is in progress.
+    /// The time at which the current attempt to catch up started, or nil if no attempt is in progress.
     private(set) var behindSince: Instant?
-    /// Whether the next round creates the topic if it is missing.
+    /// Whether the next attempt to catch up creates the topic if it is missing.
     var createsTopic = false
 
     private let configuration: ServiceConfiguration
@@ -61,7 +61,8 @@ final class SchemaLog {
 
     private var loop: any EventLoop { admin.loop }
 
-    /// Calls `then` once the store has all records that were written before this call. Concurrent calls share a round.
+    /// Calls `then` once the store has all records that were written before this call. Concurrent calls share one read
+    /// to the end of the topic.
     func catchUp(until deadline: Instant, then: @escaping Completion) {
         addWaiter(for: nil, until: deadline, then: then)
         if behindSince == nil { startRound() }

@@ -1,7 +1,6 @@
 public import ClientRuntime
 public import Model
 
-/// The configuration of a `RegistryService`.
 public struct ServiceConfiguration: Sendable {
     /// A listener of the cluster, and a password mechanism that it offers.
     public struct Login: Sendable {
@@ -18,17 +17,19 @@ public struct ServiceConfiguration: Sendable {
     public var client: ClientConfiguration
     public var election: WriterElection.Configuration
     public var settings = RegistrySettings()
-    /// The replication factor of a new schemas topic. It is lowered to the number of live brokers.
+    /// The replication factor of a new schemas topic. If fewer brokers are live, their number is used.
     public var replicationFactor: Int16 = 3
-    /// Whether `replicationFactor` applies even if fewer brokers are live. The topic is then created once they are.
+    /// Whether `replicationFactor` applies even if fewer brokers are live. The registry then waits for enough brokers.
     public var requiresReplicationFactor = false
     /// Further settings of a new schemas topic.
     public var topicSettings: [String: String] = [:]
-    /// The ways in which the password of a user is checked, in order. If it is empty, all requests are allowed.
+    /// The listeners and mechanisms with which a user's password is verified, in order. If the list is empty,
+    /// authentication is off and all requests are allowed.
     public var logins: [Login] = []
     /// The TLS settings for requests that are forwarded to the writer.
     public var forwardingTLS = TLSSettings()
-    /// The time after which a request fails with error code 50002. It allows for the failover of the writer.
+    /// The time after which a request fails with error code 50002. The default is long enough for a failover of the
+    /// writer.
     public var requestTimeout = Duration.seconds(30)
 
     public init(client: ClientConfiguration, election: WriterElection.Configuration) {

@@ -6,7 +6,7 @@ public final class SharedStore: Sendable {
 
     public init() {}
 
-    /// Runs a short query while it holds the lock.
+    /// Runs a short query while holding the store's lock.
     public func read<Result: Sendable>(_ query: (SchemaStore) -> Result) -> Result {
         state.withLock { query($0) }
     }

@@ -13,7 +13,7 @@ public struct EncodedRecord: Hashable, Sendable {
 
 /// An instance's claim to be the only writer. See `WriterFence`.
 struct WriterClaim: Hashable, Sendable {
-    /// The limit at which tokens wrap around. It keeps the producer ID that is derived from a token in range.
+    /// The value at which fencing tokens wrap around, so that the producer ID derived from a token stays in range.
     static let tokenLimit: Int64 = 1 << 40
 
     /// The fencing token, which increases with each claim.
@@ -30,7 +30,7 @@ enum RegistryRecord: Hashable, Sendable {
         var id: Int32
         var content: SchemaContent
         var isDeleted = false
-        /// The GUID of a decoded record. It is not written, because it follows from the content.
+        /// The GUID of a decoded record. The GUID is not written, because it is derived from the content.
         var guid: UUID?
     }
 
@@ -43,7 +43,7 @@ enum RegistryRecord: Hashable, Sendable {
     case clearSubject(Subject)
     case context(Identifier, exists: Bool)
     case claim(WriterClaim)
-    /// The highest ID that a context has used. It outlives the compaction of hard-deleted schemas.
+    /// The highest schema ID that a context has used. This record survives the compaction of hard-deleted schemas.
     case highestID(context: Identifier, Int32)
 
     /// The encoded record. Compaction compares keys byte by byte, so their members are in Confluent's order.
@@ -112,7 +112,7 @@ enum RegistryRecord: Hashable, Sendable {
 }
 
 extension RegistryRecord {
-    /// Decodes a record. Returns nil for a record without effect, such as one of an unknown type.
+    /// Decodes a record. Returns nil for a record without effect, such as a record of an unknown type.
     static func decode(key: SharedBytes, value: SharedBytes?) throws(RegistryError)
         -> RegistryRecord?
     {
@@ -123,7 +123,7 @@ extension RegistryRecord {
         let subject = Subject(key["subject"]?.string ?? "")
         if type == "NOOP" {
             guard key["subject"]?.string?.isEmpty == false else { return json.flatMap(claim(in:)) }
-            // Any record with this key replaces the highest ID in compaction, so a tombstone counts as the ID 0.
+            // Compaction lets any record with this key replace the highest ID, so a tombstone is read as the ID 0.
             return subject.name.isEmpty
                 ? .highestID(context: subject.context, json?["maxId"]?.int32 ?? 0) : nil
         }

@@ -4,12 +4,12 @@ internal import TextFormats
 
 /// A record of the schemas topic that is ready to be replayed. Decoding is a separate step, so that it needs no lock.
 public struct ReplayableRecord: Sendable {
-    /// The highest ID that a corrupt record reserves. A higher one would leave its context too few IDs.
+    /// The highest ID that a corrupt record reserves. A higher ID would leave its context too few IDs.
     private static let salvagedIDMax: Int32 = 1 << 30
 
     /// The record, which is nil if it has no effect, or the reason why it is corrupt.
     let result: Result<RegistryRecord?, RegistryError>
-    /// The ID in a corrupt record. Clients may have received it, so it must not be assigned.
+    /// The schema ID found in a corrupt record. Clients may already use this ID, so it must not be assigned again.
     private(set) var salvagedID: (id: Int32, context: Identifier)?
 
     public init(key: SharedBytes, value: SharedBytes?) {

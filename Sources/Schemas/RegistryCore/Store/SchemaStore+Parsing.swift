@@ -28,7 +28,7 @@ extension SchemaStore {
         do {
             let parsed = try parse(schema.content, in: version.place.subject.context, isNew: false)
             let printed = Identifier(parsed.comparisonText(isNormalized: isNormalized))
-            // Equal texts share their storage.
+            // Keep the stored text if it is equal, so that both strings share their storage.
             if printed != text { text = printed }
         } catch {
             return text
@@ -50,7 +50,7 @@ private struct ReferenceResolver {
 
     let store: SchemaStore
     let includesDeleted: Bool
-    /// The dependencies, each after those that it depends on.
+    /// The resolved references. Each reference comes after the references that it depends on.
     private(set) var resolved: [ResolvedReference] = []
     private var names: Set<String> = []
     private var path: [SubjectVersion] = []

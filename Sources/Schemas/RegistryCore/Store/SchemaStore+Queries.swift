@@ -4,8 +4,8 @@ extension SchemaStore {
     /// The version number that selects the latest version.
     static let latest: Int32 = -1
 
-    /// Calls `visit` for each subject of each schema, in no particular order. It passes the subject's name without the
-    /// context. Soft-deleted versions count.
+    /// Calls `visit` for each pair of a schema and a subject that has it, including soft-deleted versions, in no
+    /// particular order. The subject name is passed without its context.
     public func forEachRegistration(_ visit: (_ id: Int32, _ guid: UUID?, Identifier) -> Void) {
         for (id, uses) in registrations.entries {
             for use in uses {
@@ -59,7 +59,7 @@ extension SchemaStore {
         }.flatMap(\.value)
     }
 
-    /// Returns the versions that have an ID, in ascending order.
+    /// Returns the subject versions that use a schema ID, in ascending order.
     func versions(of registration: Registration) -> [StoredVersion] {
         let places = registration.versions.flatMap { name, numbers in
             numbers.map {

@@ -7,8 +7,8 @@ final class StoredSchema: Sendable {
     let id: Int32
     let content: SchemaContent
     let guid: UUID?
-    /// The text by which look-ups compare this schema, by whether it is normalized. Another registry may have printed
-    /// the stored text differently.
+    /// A cache of the text by which look-ups compare this schema. The key is true for the normalized text. The stored
+    /// text is not sufficient, because another registry may have printed it differently.
     let comparisonTexts = Mutex<[Bool: Identifier]>([:])
 
     init(id: Int32, content: SchemaContent, guid: UUID? = nil) {
@@ -16,7 +16,7 @@ final class StoredSchema: Sendable {
     }
 }
 
-/// A version of a subject.
+/// A version of a subject, with its schema and its deletion state.
 struct StoredVersion: Sendable {
     let place: SubjectVersion
     let schema: StoredSchema
@@ -27,11 +27,11 @@ struct StoredVersion: Sendable {
 
 /// The state of the registry. Only the replay of the schemas topic changes it. Copies share their storage.
 public struct SchemaStore: Sendable {
-    /// A schema ID in one context.
+    /// A schema ID in one context, with the subject versions that use the ID.
     struct Registration: Sendable {
         let context: Identifier
         let schema: StoredSchema
-        /// The versions with this ID, by the subject's name. It is never empty.
+        /// The version numbers that use this ID, by subject name. The dictionary is never empty.
         var versions: [Identifier: Set<Int32>] = [:]
     }
 
@@ -48,7 +48,7 @@ public struct SchemaStore: Sendable {
     public private(set) var revision = 0
     /// The versions of each subject in ascending order, including soft-deleted ones. No list is empty.
     private(set) var subjects = ShardedDictionary<Subject, [StoredVersion]>()
-    /// The uses of each ID, one for each context that has it.
+    /// The registrations of each schema ID, one for each context that uses the ID.
     private(set) var registrations = ShardedDictionary<Int32, [Registration]>()
     private(set) var idsByGUID = ShardedDictionary<UUID, [Int32]>()
     /// The versions that refer to each version.
@@ -58,11 +58,12 @@ public struct SchemaStore: Sendable {
     private(set) var contexts: Set<Identifier> = [Subject.defaultContext]
     /// The highest ID that each context has ever used, without the IDs that `reserve` ignores.
     private(set) var highestIDs: [Identifier: Int32] = [:]
-    /// The contexts whose highest ID is in no record that compaction retains. Another registry deleted its schema.
+    /// The contexts whose highest schema ID would be lost by compaction, because no retained record contains the ID.
+    /// The next write adds a record for each of these contexts.
     private(set) var unrecordedContexts: Set<Identifier> = []
-    /// The last claim in the log.
+    /// The last writer claim in the schemas topic.
     private(set) var claim: WriterClaim?
-    /// The IDs of each content. Only imports give one content several IDs.
+    /// The schema IDs by content. The same content can have several IDs only after an import.
     private var idsByContent = ShardedDictionary<ContentKey, [Int32]>()
     private var recordedHighestIDs: [Identifier: Int32] = [:]
 

@@ -1,5 +1,5 @@
-/// A dictionary that consists of many small ones, so that changing a copy duplicates only a small part of its storage.
-/// Worker threads read copies of the store while the event loop applies records.
+/// A dictionary that consists of many small dictionaries, so that changing a copy duplicates only a small part of its
+/// storage. Worker threads read copies of the store while the event loop applies records.
 struct ShardedDictionary<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     private var shards = [[Key: Value]](repeating: [:], count: 256)
 

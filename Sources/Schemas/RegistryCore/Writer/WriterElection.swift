@@ -11,15 +11,15 @@ public struct WriterElection: Sendable {
     /// A protocol that Confluent's registry does not offer. The coordinator therefore never admits both to the group.
     public static let protocolName: Identifier = "martlet-v1"
 
-    /// An instance's group settings. Names in brackets are the corresponding properties.
+    /// The election settings of one registry instance.
     public struct Configuration: Hashable, Sendable {
-        /// The URL at which other instances reach this one, without a trailing slash.
+        /// The URL at which other instances reach this instance, without a trailing slash.
         public var url: String
-        /// [`leader.eligibility`]
+        /// Whether this instance may become the writer (`leader.eligibility`).
         public var isEligible = true
-        /// [`kafkagroup.session.timeout.ms`]
+        /// The session timeout in the election group (`kafkagroup.session.timeout.ms`).
         public var sessionTimeout = Duration.seconds(10)
-        /// [`kafkagroup.heartbeat.interval.ms`]
+        /// The interval between heartbeats (`kafkagroup.heartbeat.interval.ms`).
         public var heartbeatInterval = Duration.seconds(1)
 
         public init(url: String) { self.url = url }
@@ -29,10 +29,11 @@ public struct WriterElection: Sendable {
     }
 
     public enum Effect: Hashable, Sendable {
-        /// Closes the connection to the previous coordinator, and looks up the current one.
+        /// Closes the connection to the previous coordinator, and looks up the current coordinator.
         case findCoordinator
         case join(metadata: SharedBytes)
-        /// Sends SyncGroup with the same assignment for each of `members`, which only the group's leader knows.
+        /// Sends SyncGroup with the same assignment for each of `members`, which is empty unless this instance is the
+        /// group leader.
         case sync(members: [Identifier], assignment: SharedBytes)
         case heartbeat
     }
@@ -50,7 +51,7 @@ public struct WriterElection: Sendable {
     public private(set) var memberID: Identifier = ""
     public private(set) var generation: Int32 = -1
     public private(set) var coordinator: Endpoint?
-    /// The error that keeps this instance out of the group, if there is one.
+    /// The error that prevents this instance from joining the group, or nil.
     public private(set) var lastError: ErrorCode?
     private var state = State.unjoined
     private var electedURL: String?
@@ -93,7 +94,7 @@ public struct WriterElection: Sendable {
     }
 
     /// Handles a successful JoinGroup response. The group's leader receives `members` and chooses the writer: the
-    /// previous one if possible, and otherwise the eligible member with the lowest URL.
+    /// previous writer if possible, and otherwise the eligible member with the lowest URL.
     public mutating func joined(
         as id: Identifier, generation: Int32, members: [(id: Identifier, metadata: SharedBytes)]
     ) {
@@ -122,7 +123,7 @@ public struct WriterElection: Sendable {
         notBefore = now + configuration.heartbeatInterval
     }
 
-    /// Handles an error response. Nil means that there was no valid response.
+    /// Handles a failed request. `code` is nil if no valid response arrived.
     ///
     /// - Parameter assignedID: The member ID of a JoinGroup response.
     public mutating func requestFailed(

@@ -12,8 +12,8 @@ public struct FencedBatch: Hashable, Sendable {
 ///
 /// All instances write as the same idempotent producer. An instance *claims* the topic by appending a record with the
 /// next producer epoch. From then on, the broker rejects the batches of all earlier epochs (KIP-360). An instance that
-/// reads its own claim as the last one has therefore read every record that other instances can ever append, until the
-/// next claim. Safety does not depend on the election, which only keeps instances from fencing each other in turns.
+/// reads its own claim as the last claim has therefore read every record that other instances can ever append, until
+/// the next claim. Safety does not depend on the election, which only keeps instances from fencing each other in turns.
 ///
 /// A token encodes the producer ID and the 15 bits of the epoch. The last epoch of a producer ID is claimed but never
 /// used, which fences that producer ID before the next one starts.
@@ -27,7 +27,7 @@ public struct WriterFence: Sendable {
     /// This instance's last claim, or nil if it has none or may have lost it.
     private var claim: WriterClaim?
     private var nextSequence: Int32 = 0
-    /// The store's claim when this instance last made one.
+    /// The last claim that this instance had read from the topic when it made its own latest claim.
     private var lastSeen: WriterClaim?
     private var nextToken: Int64 = 0
 
@@ -39,8 +39,8 @@ public struct WriterFence: Sendable {
         return !Self.isLastEpoch(claim.token)
     }
 
-    /// Returns the batch that claims the topic. Append it, read the topic up to it, and call `claimAcknowledged` or
-    /// `claimRejected`. Call neither if the outcome is unknown.
+    /// Returns the batch that claims the topic. The caller appends the batch, reads the topic up to the batch, and
+    /// calls `claimAcknowledged` or `claimRejected`. The caller calls neither method if the outcome is unknown.
     public mutating func makeClaim(after store: SchemaStore, nonce: UInt64) -> FencedBatch {
         if let seen = store.claim, seen != lastSeen {
             (lastSeen, nextToken) = (seen, Self.token(after: seen.token))
@@ -51,22 +51,25 @@ public struct WriterFence: Sendable {
         return makeBatch([RegistryRecord.claim(claim).encoded], token: token)
     }
 
-    /// Handles the acknowledgement of a claim. `isHeld` is still false if the broker has dropped it as a duplicate.
+    /// Handles the acknowledgement of a claim. `isHeld` is still false if the broker has dropped the claim as a
+    /// duplicate.
     public mutating func claimAcknowledged() { nextToken = Self.token(after: nextToken) }
 
     /// Handles the broker's rejection of a claim's epoch or sequence number.
     ///
-    /// The response does not contain the current epoch. Unless the log shows it, the next claim has the last epoch.
+    /// The response does not contain the current epoch. Unless the log reveals that epoch, the next claim uses the
+    /// producer ID's last epoch.
     public mutating func claimRejected() {
         nextToken = Self.isLastEpoch(nextToken) ? Self.token(after: nextToken) : nextToken | 0x7fff
     }
 
-    /// Returns the next batch of the current claim, or nil if there is none. Call `release` if it is not acknowledged.
+    /// Returns the next batch of the current claim, or nil if this instance has no claim. Call `release` if the broker
+    /// does not acknowledge the batch.
     public mutating func makeBatch(_ records: [EncodedRecord]) -> FencedBatch? {
         claim.map { makeBatch(records, token: $0.token) }
     }
 
-    /// Gives the claim up after a failed append. The next claim that holds also fences the failed batch.
+    /// Releases the claim after a failed append. The next successful claim also fences the failed batch.
     public mutating func release() { claim = nil }
 
     private mutating func makeBatch(_ records: [EncodedRecord], token: Int64) -> FencedBatch {

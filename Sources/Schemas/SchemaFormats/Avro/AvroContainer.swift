@@ -11,15 +11,16 @@ public struct AvroContainerWriter: Sendable {
 
     private let codec: AvroCodec
     private let syncMarker: [UInt8]
-    /// The header, until a method has returned it.
+    /// The file header. It becomes empty once `append` or `flush` has returned it.
     private var header = magic
     private var block: [UInt8] = []
     private var blockRecords = 0
 
-    /// The number of bytes that the writer holds.
+    /// The number of buffered bytes that the writer has not returned yet.
     public var bufferedBytes: Int { header.count + block.count }
 
-    /// - Parameter syncMarker: The 16 bytes that separate the blocks. They should be unlikely to occur in the data.
+    /// Creates a writer. `syncMarker` is the 16 bytes that separate the blocks, and should be unlikely to occur in the
+    /// data.
     public init(schema: AvroSchema, codec: AvroCodec, syncMarker: [UInt8]) throws(SchemaError) {
         precondition(syncMarker.count == syncMarkerSize, "A sync marker has 16 bytes.")
         guard let text = schema.selfContainedText else {
@@ -71,7 +72,6 @@ public struct AvroContainerReader {
     private let syncMarker: ArraySlice<UInt8>
     private var input: BinaryInput
 
-    /// Reads the header of `file`.
     public init(_ file: [UInt8]) throws(PayloadError) {
         guard file.starts(with: magic) else {
             throw PayloadError("The data is not an Avro container file.")

@@ -1,6 +1,6 @@
 public import TextFormats
 
-/// A decoder of values in the notation of defaults, in which a value of a union does not name its branch.
+/// A decoder of JSON in the notation of Avro field defaults, in which a union value does not name its branch.
 ///
 /// All values that one decoder returns share the limit `AvroLimits.defaultValuesMax`.
 public struct AvroDefaultDecoder {

@@ -1,13 +1,15 @@
-/// A finding of the `CompatibilityChecker`, and its wording.
+/// A difference between a reader's and a writer's Avro schema, with the text that reports it.
 enum AvroDifference {
     case type(reader: AvroType, writer: AvroType)
     case name(reader: AvroType, writer: AvroType)
     case missingBranch(writer: AvroType)
     case fixedSize(reader: Int, writer: Int)
     case missingSymbols([String])
-    /// `proposal` is a valid default, and `formerName` is a field of the same type that only the writer has.
+    /// The writer lacks a field that has no default in the reader's schema. `proposal` is a suggested default, and
+    /// `formerName` is a field of the same type that only the writer has.
     case missingDefault(field: String, position: Int, proposal: String?, formerName: String?)
-    /// Only a stored schema can have an invalid default. Confluent's registry counts it as a default.
+    /// The writer lacks a field whose default is invalid, which is possible only in a stored schema. Confluent's
+    /// registry accepts such a default.
     case invalidDefault(field: String, position: Int)
     case meaning(reader: AvroLogicalType, writer: AvroLogicalType)
     case tooComplex
@@ -21,9 +23,8 @@ enum AvroDifference {
         }
     }
 
-    /// - Parameters:
-    ///   - fields: The names of the fields that lead to the types that differ.
-    ///   - path: The JSON pointer of these types.
+    /// Returns the difference as an `Incompatibility`. `fields` are the names of the fields that lead to the differing
+    /// types, and `path` is the JSON pointer of these types.
     func incompatibility(in fields: [String], at path: String, example: String?) -> Incompatibility
     {
         let path = path + pathSuffix

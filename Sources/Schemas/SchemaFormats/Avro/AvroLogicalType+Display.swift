@@ -2,7 +2,8 @@ internal import Model
 internal import TextFormats
 
 extension AvroLogicalType {
-    /// Returns `value` as people write it: a decimal as a number, and a date, a time or a duration in ISO 8601 format.
+    /// Returns `value` in a human-readable form: a decimal as a number, and a date, a time or a duration in ISO 8601
+    /// format.
     ///
     /// - Returns: Nil if the value is outside the range of its type. The caller then shows the underlying value.
     func displayed(_ value: AvroValue) -> JSONValue? {

@@ -10,7 +10,6 @@ public import TextFormats
 public struct AvroSchema: ParsedSchema {
     public static var type: SchemaType { .avro }
 
-    /// The top-level type.
     public let root: AvroTypeID
     private(set) var types: [AvroType]
     /// The size in bytes of the schema and its references.
@@ -65,7 +64,7 @@ public struct AvroSchema: ParsedSchema {
     /// Returns the type with an ID that this schema provided.
     public subscript(id: AvroTypeID) -> AvroType { types[id.index] }
 
-    /// Returns the kind of a type. It is cheaper than copying the whole type.
+    /// Returns the kind of a type. This method is cheaper than copying the whole type.
     public func kind(of id: AvroTypeID) -> AvroType.Kind { types[id.index].kind }
 
     // MARK: Text
@@ -76,14 +75,14 @@ public struct AvroSchema: ParsedSchema {
         SchemaPrinter(types: types, sortsAttributes: true).text(of: root).text
     }
 
-    /// The canonical text with the referenced types defined inline, as a container file needs it. Nil if that text is
-    /// nested more deeply than `AvroLimits.schemaDepthMax`.
+    /// The canonical text with the referenced types defined inline, as a container file requires. The value is nil if
+    /// that text is nested more deeply than `AvroLimits.schemaDepthMax`.
     public var selfContainedText: String? {
         let (text, isComplete) = SchemaPrinter(types: types, inlinesImports: true).text(of: root)
         return isComplete ? text : nil
     }
 
-    /// The full name of a named top-level type, and the keyword of any other, as Java's `getFullName` returns it.
+    /// The full name of a named top-level type, and the keyword of any other type, as Java's `getFullName` returns it.
     public var fullName: String? { self[root].label }
 
     /// Returns `selfContainedText` for the format `resolved`.

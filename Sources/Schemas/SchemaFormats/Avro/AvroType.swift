@@ -2,7 +2,6 @@ public import TextFormats
 
 /// The name of a record, an enum or a fixed type.
 public struct AvroName: Hashable, Sendable {
-    /// The unqualified name.
     public let name: String
     /// The namespace, or nil for the null namespace.
     public let namespace: String?
@@ -43,7 +42,7 @@ public struct AvroType: Sendable {
     public internal(set) var kind: Kind
     /// The name of a record, an enum or a fixed type. Nil for other types.
     public let name: AvroName?
-    /// The name that identifies the type in a union: the full name of a named type, and the keyword of any other.
+    /// The name that identifies the type in a union: the full name of a named type, and the keyword of any other type.
     public let label: String
     public internal(set) var doc: String?
     public internal(set) var aliases: [AvroName] = []

@@ -18,7 +18,6 @@ public enum AvroValue: Hashable, Sendable {
     /// The position of a branch, and a value of that branch.
     indirect case union(Int, AvroValue)
 
-    /// A key and a value of a map.
     public struct Entry: Hashable, Sendable {
         public var key: String
         public var value: AvroValue
@@ -53,7 +52,7 @@ public enum AvroLimits {
     public static func valuesMax(inputBytes size: Int) -> Int { 250_000 + 8 * size }
 }
 
-/// The number of values that an operation may still create.
+/// A limit on the number of values that one decoding or resolution may create.
 struct ValueBudget {
     private(set) var remaining: Int
 

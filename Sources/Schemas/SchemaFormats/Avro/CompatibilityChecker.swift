@@ -15,7 +15,7 @@ struct CompatibilityChecker {
     /// The maximum number of steps in the path of a finding. Two cycles of types can lead to a pair in a million steps.
     private static let pathStepsMax = 256
 
-    /// The way from a pair of types to a pair that it contains.
+    /// The step that leads from a pair of types to a nested pair.
     private enum Step {
         case root, items, values, readerBranch
         case writerBranch(Int)
@@ -130,7 +130,7 @@ struct CompatibilityChecker {
 
     /// Reports a difference in the current pair.
     ///
-    /// - Parameter value: A value of the writer's type that shows the difference, unless every value does.
+    /// - Parameter value: A value of the writer's type that shows the difference, or nil if every value shows it.
     private mutating func report(_ difference: AvroDifference, value: AvroValue? = nil) {
         guard (difference.severity == .error ? errors : warnings).count < Self.findingsMax else {
             return
@@ -184,7 +184,7 @@ struct CompatibilityChecker {
         return text(of: generator.sample(of: field.type), as: field.type, encoder)
     }
 
-    /// Returns nil if the value exceeds a limit, in which case the message omits it.
+    /// Returns the JSON text of a value, or nil if the value exceeds a limit. The message then has no example.
     private func text(of value: AvroValue?, as id: AvroTypeID, _ encoder: consuming JSONEncoder)
         -> String?
     {

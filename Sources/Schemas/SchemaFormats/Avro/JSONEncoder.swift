@@ -8,10 +8,10 @@ struct JSONEncoder {
     private let types: [AvroType]
     private let labelsBranches: Bool
     private var nameBytes = 0
-    /// Whether logical types appear as people write them. The result is then not Avro's JSON encoding.
+    /// Whether logical types appear in a human-readable form. The result is then not Avro's JSON encoding.
     var displaysLogicalTypes = false
 
-    /// - Parameter labelsBranches: Whether a non-null value of a union is wrapped as `{"type": value}`.
+    /// Creates an encoder. If `labelsBranches` is true, a non-null union value is wrapped as `{"type": value}`.
     init(types: [AvroType], labelsBranches: Bool = true) {
         self.types = types
         self.labelsBranches = labelsBranches

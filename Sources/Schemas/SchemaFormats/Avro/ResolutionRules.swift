@@ -33,7 +33,7 @@ struct ResolutionRules {
     }
 
     /// Returns the branch of the reader's union that reads a writer's type which is not a union. The same type takes
-    /// precedence over one that matches by unqualified name, by alias or by promotion.
+    /// precedence over a type that matches by unqualified name, by alias or by promotion.
     func branch(of pair: TypePair, among branches: [AvroTypeID]) -> Int? {
         let (union, type) = (pair.reader.index, pair.writer.index)
         let keyword = writer[type].kind.keyword
@@ -60,7 +60,7 @@ struct ResolutionRules {
         reader[enumeration.index].positions[symbol] ?? reader[enumeration.index].defaultSymbol
     }
 
-    /// Returns both logical types if the reader's gives the writer's numbers another meaning.
+    /// Returns both logical types if the reader's logical type would change the meaning of the writer's values.
     func changedMeaning(_ pair: TypePair) -> (reader: AvroLogicalType, writer: AvroLogicalType)? {
         guard let to = reader[pair.reader.index].logicalType,
             let from = writer[pair.writer.index].logicalType,

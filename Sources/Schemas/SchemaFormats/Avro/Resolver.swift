@@ -1,7 +1,7 @@
-/// The conversion of a value of the writer's schema to the reader's schema.
+/// A converter of values from the writer's Avro schema to the reader's Avro schema.
 struct Resolver {
     private let rules: ResolutionRules
-    /// Whether a value fails if the specification allows the conversion but the meaning of the value changes.
+    /// Whether to reject a conversion that the specification allows but that changes the meaning of the value.
     private let rejectsMisreading: Bool
     private var budget: ValueBudget
     /// For each pair of records, the writer's position of each of the reader's fields.
@@ -123,7 +123,7 @@ struct Resolver {
 }
 
 extension AvroLogicalType {
-    /// The type in a message, with the attributes that affect the meaning of a value.
+    /// The name of the type for error messages, with the attributes that affect the meaning of a value.
     var summary: String {
         guard case .decimal(_, let scale) = self else { return name }
         return "a decimal with scale \(scale)"

@@ -3,13 +3,13 @@ struct SampleGenerator {
     private static let depthMax = 32
 
     let types: [AvroType]
-    /// The number of values and bytes that the generator may still produce. It keeps examples short, and ends the
-    /// search in a schema that has no finite value.
+    /// The number of values and bytes that the generator may still produce. The budget keeps examples short, and ends
+    /// the search in a schema that has no finite value.
     private var budget = 2_000
 
     init(types: [AvroType]) { self.types = types }
 
-    /// Returns a value of the type, or nil if there is no small one.
+    /// Returns a small value of the type, or nil if no value fits in the budget.
     mutating func sample(of id: AvroTypeID, depth: Int = 0) -> AvroValue? {
         // A union prints the name of its branch, which can be long.
         budget -= 1 + types[id.index].label.utf8.count / 32
@@ -33,7 +33,7 @@ struct SampleGenerator {
             return budget > 0 ? .bytes(Array(repeating: UInt8(ascii: "a"), count: size)) : nil
         case .record: return record(id, depth: depth)
         case .union(let branches):
-            // A branch that is not a record ends a recursion.
+            // Branches that are not records are tried first, because they end a recursive type.
             let candidates = branches.indices.prefix(budget)
             let isRecord = { [types] (branch: Int) in
                 types[branches[branch].index].kind.keyword == "record"
@@ -47,7 +47,7 @@ struct SampleGenerator {
         }
     }
 
-    /// Returns a record in which one field may have a given value.
+    /// Returns a sample record. If `given` is not nil, the field at that position has the given value.
     mutating func record(
         _ id: AvroTypeID, setting given: (position: Int, value: AvroValue)? = nil, depth: Int = 0
     ) -> AvroValue? {

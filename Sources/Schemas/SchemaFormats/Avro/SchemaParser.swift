@@ -18,7 +18,8 @@ struct SchemaParser {
     private var validatesNames = false
     /// The number of aliases in the indexes of all unions.
     private var indexedAliases = 0
-    /// A namespace is written once but is hashed at each use of a name, so each use is charged.
+    /// The limit on the cost of hashing non-ASCII names. A namespace is written once but is hashed at each use of a
+    /// name, so each use counts against the limit.
     private var normalization = UnicodeNormalizationBudget()
 
     /// Parses one document, which may use the named types of the documents that this parser has already parsed.
@@ -40,7 +41,7 @@ struct SchemaParser {
         }
     }
 
-    /// Accounts for hashing a name.
+    /// Charges the cost of hashing a name to the budget, and throws if the budget is exhausted.
     private mutating func charge(name: String) throws(SchemaError) {
         guard normalization.charge(name) else {
             throw SchemaError(

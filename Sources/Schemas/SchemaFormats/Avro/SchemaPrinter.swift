@@ -18,7 +18,7 @@ struct SchemaPrinter {
         self.inlinesImports = inlinesImports
     }
 
-    /// Returns the text, and whether it is complete. Only inlined imports can exceed the limit on nesting.
+    /// Returns the schema text, and whether the text is complete. Only inlined imports can exceed the limit on nesting.
     consuming func text(of root: AvroTypeID) -> (text: String, isComplete: Bool) {
         write(root, namespace: nil, depth: 1)
         return (writer.text, !isTooDeep)

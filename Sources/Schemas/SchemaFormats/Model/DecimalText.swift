@@ -4,7 +4,8 @@ package enum DecimalText {
     /// The maximum size of a fixed type to which a number is padded.
     private static let sizeMax = 1_024
 
-    /// Returns nil if the number does not fit in 128 bits, or the scale is not between 0 and 38.
+    /// Formats an unscaled big-endian integer as a decimal. Returns nil if the number does not fit in 128 bits, or the
+    /// scale is not between 0 and 38.
     package static func text(unscaled bytes: [UInt8], scale: Int) -> String? {
         let sign: UInt8 = (bytes.first ?? 0) >= 0x80 ? 0xff : 0
         let low = bytes.suffix(16)
@@ -20,7 +21,8 @@ package enum DecimalText {
             + (scale > 0 ? "." + digits.suffix(scale) : "")
     }
 
-    /// Returns nil if `text` is not a plain decimal number, or has more digits than the type allows.
+    /// Converts decimal text to an unscaled big-endian integer. Returns nil if `text` is not a plain decimal number, or
+    /// has more digits than the type allows.
     ///
     /// - Parameter size: The size of a fixed type, or nil for the shortest encoding.
     package static func unscaled(_ text: String, precision: Int, scale: Int, size: Int?) -> [UInt8]?

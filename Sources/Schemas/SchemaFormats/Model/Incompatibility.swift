@@ -2,9 +2,10 @@
 public struct Incompatibility: Hashable, Sendable {
     /// The consequence of a difference between two schemas.
     public enum Severity: Hashable, Sendable {
-        /// The schemas are incompatible, and the registry rejects the new one.
+        /// The schemas are incompatible, and the registry rejects the new schema.
         case error
-        /// The format's rules allow the difference, but it changes the meaning of data. A changed decimal scale is one.
+        /// The format's rules allow the difference, but it changes the meaning of data, as a changed decimal scale
+        /// does.
         case warning
     }
 
@@ -36,6 +37,7 @@ public struct Incompatibility: Hashable, Sendable {
 /// The registry's `compatibilityPolicy`. Only JSON Schema distinguishes the two policies.
 public enum CompatibilityPolicy: String, Hashable, Sendable {
     case strict = "STRICT"
-    /// Also permits adding optional properties to an open content model, removing properties and closing the model.
+    /// A policy that also permits adding optional properties to an open content model, removing properties, and closing
+    /// the content model.
     case lenient = "LENIENT"
 }

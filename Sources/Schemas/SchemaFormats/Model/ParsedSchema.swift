@@ -13,9 +13,9 @@ public protocol ParsedSchema: Sendable {
     /// Parses `text`.
     ///
     /// - Parameters:
-    ///   - references: All direct and indirect dependencies. Each one follows those that it depends on.
+    ///   - references: All direct and indirect dependencies. Each dependency comes after its own dependencies.
     ///   - isNew: True for a schema that is being registered. Stored schemas are exempt from the checks that older
-    ///     registries did not make, such as that of Avro defaults.
+    ///     registries did not make, such as the validation of Avro defaults.
     init(parsing text: String, references: [ResolvedReference], isNew: Bool) throws(SchemaError)
 
     /// The text that the registry stores. Two schemas with equal canonical text and references have the same ID.

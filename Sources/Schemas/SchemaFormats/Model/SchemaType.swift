@@ -9,7 +9,6 @@ public enum SchemaType: String, CaseIterable, Hashable, Sendable {
 public struct SchemaReference: Hashable, Sendable {
     /// The name by which the schema refers to the dependency: an Avro full name, an import path or a `$ref` address.
     public var name: String
-    /// The subject of the dependency.
     public var subject: String
     /// The version of the dependency, from 1. In a request, -1 selects the latest version.
     public var version: Int32
@@ -23,9 +22,7 @@ public struct SchemaReference: Hashable, Sendable {
 
 /// A `SchemaReference` together with the schema text that it refers to.
 public struct ResolvedReference: Hashable, Sendable {
-    /// The `name` of the reference.
     public var name: String
-    /// The text of the dependency.
     public var text: String
 
     public init(name: String, text: String) {

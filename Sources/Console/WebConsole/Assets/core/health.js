@@ -1,4 +1,4 @@
-// How current the data on the page is. The shell polls this on every page.
+// The health status that shows whether the page's data is up to date. The shell polls the status on every page.
 
 import { connection, get, session } from './api.js';
 import { live } from './resource.js';
@@ -24,7 +24,7 @@ export function watchHealth() {
     try {
       Object.assign(health, await get('health', {}, signal), { error: null });
     } catch (error) {
-      // A request that the server rejected as one too many does not indicate a problem of the cluster.
+      // A rate-limited request does not indicate a problem with the cluster.
       if (error.code === 'unavailable') health.error = error.message;
       throw error;
     } finally {

@@ -45,7 +45,6 @@ export function setParams(changes) {
   readLocation();
 }
 
-/** Opens another page. */
 export function navigate(path, query) {
   location.hash = href(path, query);
 }

@@ -77,7 +77,7 @@ function render(module, name) {
   }
 }
 
-/** Does what a browser does for a new document, so that keyboard and screen reader users start at the top. */
+/** Scrolls to the top and focuses the heading after a navigation, as a browser does for a new document.
 function enter() {
   if (!hasNavigated) return;
   scrollTo(0, 0);

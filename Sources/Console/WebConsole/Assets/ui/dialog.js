@@ -11,7 +11,7 @@ import { toast } from './toast.js';
 let current = null;
 let nextID = 0;
 
-/** Opens a dialog whose content is `view()`, and replaces any other. `kind` is a class for its size. */
+/** Opens a dialog whose content is `view()`, and closes any other dialog. `kind` is a class for its size. */
 export function openDialog(title, view, kind) {
   // Closing returns the focus to the control that opened the first dialog, so the next dialog can return it there too.
   document.querySelector('dialog')?.close();

@@ -3,7 +3,7 @@
 import { h } from '../core/dom.js';
 import { icon } from './icons.js';
 
-/** `hint` explains the control, and `error` explains why its value was rejected. */
+/** Returns a labelled control. `hint` explains the control, and `error` explains why its value was rejected. */
 function field(label, control, { hint, error }) {
   control.attributes['aria-invalid'] = error ? true : null;
   return h(
@@ -28,7 +28,7 @@ export function textArea(label, name, { hint, error, ...attributes } = {}) {
   return field(label, h('textarea.mono', { name, rows: 3, spellcheck: 'false', ...attributes }), { hint, error });
 }
 
-/** `options` is an array of values, or of `[value, label]` pairs. */
+/** Returns a <select>. `options` is an array of values, or of `[value, label]` pairs.
 export function select(options, attributes) {
   return h(
     'select',
@@ -52,7 +52,7 @@ export function checkbox(label, checked, change) {
   );
 }
 
-/** A filter that applies while the user types. The `/` shortcut focuses the first one on the page. */
+/** A filter that applies while the user types. The `/` shortcut focuses the first filter on the page. */
 export function searchBox(label, value, change) {
   return h(
     'div.search-box',

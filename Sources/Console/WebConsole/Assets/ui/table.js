@@ -114,7 +114,8 @@ function headerCell(column, { sort, update }) {
   );
 }
 
-/** The buttons at either end stay focusable, so that paging with the keyboard does not lose the focus. */
+/** Returns the paging controls. The buttons at either end stay focusable, so that paging with the keyboard does not
+/** lose the focus. */
 function pager({ page, pageCount, pageSize, total }, select) {
   const step = (label, symbol, target) => {
     const exists = target >= 1 && target <= pageCount;

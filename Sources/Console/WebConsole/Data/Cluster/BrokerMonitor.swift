@@ -3,7 +3,7 @@ internal import Model
 internal import Platform
 internal import WireMessages
 
-/// The result of requesting a response from every unfenced broker (decision 0151).
+/// The state of every unfenced broker, as the console observed it by sending a request (decision 0151).
 package struct BrokerObservations: Sendable {
     package enum State: String, Sendable {
         /// The broker responds and reports no problem.
@@ -12,16 +12,15 @@ package struct BrokerObservations: Sendable {
         case notReady = "not-ready"
         /// The metadata lists the broker as running, but the broker does not respond to the console.
         case unreachable
-        /// The broker is fenced.
         case down
     }
 
     /// The reason why each unreachable or not-ready broker is in that state.
     package fileprivate(set) var problems: [Int32: String] = [:]
     fileprivate var states: [Int32: State] = [:]
-    /// The age of the metadata from which the topology was loaded, or nil if its source does not report the age.
+    /// The age of the topology's metadata, or nil if the broker that supplied the metadata does not report its age.
     package fileprivate(set) var metadataAge: Duration?
-    /// True if the source of the topology has lost contact with the controller.
+    /// True if the broker that supplied the topology has lost contact with the controller.
     package fileprivate(set) var isMetadataStale = false
     /// True if two brokers have different metadata at the same offset.
     package fileprivate(set) var hasDivergedMetadata = false
@@ -34,8 +33,8 @@ package struct BrokerObservations: Sendable {
     package var unreachable: Set<Int32> { Set(states.filter { $0.value == .unreachable }.keys) }
 }
 
-/// Probes the brokers of a topology, because the metadata alone does not show whether a broker is running: without an
-/// active controller, a dead broker stays unfenced and in every ISR.
+/// A monitor that probes each broker directly. The metadata alone does not show whether a broker is running, because
+/// without an active controller, a dead broker stays unfenced and in every ISR.
 ///
 /// The monitor sends requests only while the console is in use, and at most two per second to each broker.
 actor BrokerMonitor {
@@ -86,7 +85,8 @@ actor BrokerMonitor {
                     && $0.metadataDigest != first.metadataDigest
             }
         }
-        // A topology is reused while the metadata does not change, so its source's latest report applies to it.
+        // A topology is reused while the metadata does not change, so the latest health report of the broker that
+        // supplied it still applies.
         if let source = topology.source {
             let latest = reports.first { $0.brokerID == source.report.brokerID }
             let elapsed = latest == nil ? SystemClock.monotonic() - source.receivedAt : .zero
@@ -146,7 +146,6 @@ actor BrokerMonitor {
         return Probe(address: address, admin: admin, response: response)
     }
 
-    /// Closes all connections.
     func close() async {
         let open = probes.values
         probes = [:]

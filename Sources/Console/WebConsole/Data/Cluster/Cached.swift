@@ -11,8 +11,8 @@ package actor Cached<Value: Sendable> {
     private var loading: Task<Result<Value, ClientError>, Never>?
     private var generation = 0
 
-    /// - Parameter isCurrent: Returns true if a value that was loaded at this time, and is older than `maxAge`, can
-    ///   still be used. Only `value()` calls it.
+    /// Creates a cache. For a value that is older than `maxAge`, `value()` passes the value and its load time to
+    /// `isCurrent`, and reuses the value if the result is true.
     package init(
         maxAge: Duration, isCurrent: (@Sendable (Value, Instant) async -> Bool)? = nil,
         load: @escaping @Sendable () async throws(ClientError) -> Value
@@ -33,8 +33,8 @@ package actor Cached<Value: Sendable> {
         return try await startLoading().value.get()
     }
 
-    /// Like `value`, but does not wait for a slow load. It then returns the previous value, if the previous load
-    /// succeeded within `staleMax`. Returns nil in every other case.
+    /// Returns the value, waiting at most `limit` for a load. If the load takes longer, the previous value is returned,
+    /// provided that it was loaded within `staleMax`. Returns nil if the latest load failed or is too old.
     package func value(waitingAtMost limit: Duration, staleMax: Duration) async -> Value? {
         let start = SystemClock.monotonic()
         if latest.map({ start - $0.at >= maxAge }) ?? true { startLoading() }

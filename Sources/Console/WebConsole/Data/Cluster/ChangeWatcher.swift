@@ -1,11 +1,11 @@
 internal import Model
 internal import Platform
 
-/// Uses the time of a node's latest metadata change to avoid reloading a topology that has not changed.
+/// A check that avoids reloading an unchanged topology, based on the time of the node's latest metadata change.
 ///
 /// Loading 10,000 partitions every second would be most of the cost of an open console.
 struct ChangeWatcher {
-    /// The time within which the broker that serves a Metadata request is expected to have applied a change too.
+    /// The time within which every broker is expected to have applied a metadata change.
     private static let propagationTime = Duration.seconds(3)
     /// The age at which a topology is reloaded anyway, because this node may be cut off from the controller.
     private static let ageMax = Duration.seconds(5)

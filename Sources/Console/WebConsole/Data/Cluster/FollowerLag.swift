@@ -4,9 +4,10 @@ package import Model
 internal import Wire
 internal import WireMessages
 
-/// Measures how far followers are behind their leaders.
+/// The measurement of how many records followers are behind their leaders.
 package enum FollowerLag {
-    /// The replica ID with which a client may query a follower. The offset in the response is the log end offset.
+    /// The special replica ID with which ListOffsets may query a follower. The response then contains the follower's
+    /// log end offset.
     private static let debuggingReplicaID: Int32 = -2
 
     /// Returns the lag of each replica in records, or nil if its broker or the leader did not respond.

@@ -5,7 +5,8 @@ internal import Records
 internal import Wire
 internal import WireMessages
 
-/// Reads batches of one topic from the partition leaders, without a fetch session and without waiting for new records.
+/// A reader that fetches batches of one topic from the partition leaders, without a fetch session and without waiting
+/// for new records.
 struct PartitionFetcher: Sendable {
     let admin: Admin
     let topic: Topology.Topic
@@ -37,7 +38,7 @@ struct PartitionFetcher: Sendable {
             (request.replicaID, request.sessionEpoch) = (-1, -1)
             (request.maxBytes, request.isolationLevel) = (max(1, leaderBytes), isolation.rawValue)
             request.topics = [requested]
-            // Version 12 is the last one that identifies topics by name.
+            // Version 12 is the last Fetch version that identifies topics by name.
             let response = try await admin.send(
                 request, to: .node(BrokerID(pair.key)), versions: 4...12, within: brokerTimeout
             ).message

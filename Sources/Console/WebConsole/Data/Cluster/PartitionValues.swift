@@ -14,7 +14,8 @@ package struct PartitionValues: Sendable {
         }
     }
 
-    /// The value, or nil if it is unknown. Setting a negative value or that of another partition has no effect.
+    /// The value for a partition, or nil if the value is unknown. The setter ignores negative values and unknown
+    /// partitions.
     package subscript(topic: Identifier, partition: Int32) -> Int64? {
         get {
             guard let all = values[topic], all.indices.contains(Int(partition)) else { return nil }
@@ -32,7 +33,7 @@ package struct PartitionValues: Sendable {
         self[partition.topic, partition.partition]
     }
 
-    /// Returns the sum of a topic's known values, or nil if none is known.
+    /// Returns the sum of a topic's known values, or nil if no value is known.
     package func sum(of topic: Identifier) -> Int64? {
         let known = values[topic, default: []].filter { (value: Int64) in value >= 0 }
         return known.isEmpty ? nil : known.reduce(0) { $0.addingSaturating($1) }
@@ -93,7 +94,7 @@ extension PartitionValues {
     }
 }
 
-/// The timeout of a request that the console sends to every broker, so that one failed broker delays it only briefly.
+/// The timeout of requests that go to every broker. It is short, so that one failed broker delays a page only briefly.
 package let brokerTimeout = Duration.seconds(3)
 
 /// Runs `operation` concurrently for each input, and returns the outcomes in input order.

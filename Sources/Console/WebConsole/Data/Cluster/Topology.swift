@@ -8,7 +8,7 @@ internal import WireMessages
 /// The brokers of a cluster, and the partitions of the topics that one user may describe.
 package struct Topology: Sendable {
     package struct Partition: Hashable, Sendable {
-        /// The leader's ID, or -1 if the partition has none.
+        /// The leader's broker ID, or -1 if the partition has no leader.
         package let leader: Int32
         package let leaderEpoch: Int32
         package let replicas: [Int32]
@@ -38,7 +38,7 @@ package struct Topology: Sendable {
 
     package let time: Timestamp
     package let clusterID: String
-    /// The brokers, including fenced ones, sorted by ID.
+    /// The brokers, including fenced brokers, sorted by ID.
     package let brokers: [Broker]
     /// The topics, sorted by name.
     package let topics: [Topic]
@@ -92,8 +92,8 @@ extension Topology {
             })
     }
 
-    /// Returns the topology in which the brokers `failed` neither lead a partition nor are in an ISR. An active
-    /// controller would make this change itself, and would also elect new leaders.
+    /// Returns a copy of the topology in which the `failed` brokers are removed from all leaderships and ISRs. An
+    /// active controller would make this change itself, and would also elect new leaders.
     func removingFromService(_ failed: Set<Int32>) -> Topology {
         guard !failed.isEmpty else { return self }
         let topics = topics.map { topic in
@@ -136,7 +136,8 @@ extension Topology {
         }
     }
 
-    /// The Metadata response decides which brokers are up, because only it is consistent with the partitions.
+    /// Merges the brokers of both responses. The Metadata response determines which brokers are up, because only that
+    /// response is consistent with the partitions.
     private static func brokers(
         of cluster: DescribeClusterResponse, _ metadata: MetadataResponse, _ topics: [Topic]
     ) -> [Broker] {

@@ -13,7 +13,7 @@ package enum CSVField {
             case " ": break
             case "\"": field.append(scalar)
             case "=", "+", "-", "@", "\u{FF1D}", "\u{FF0B}", "\u{FF0D}", "\u{FF20}":
-                // The last four are the full-width forms, which East Asian locales accept.
+                // The last four characters are the full-width forms, which spreadsheets accept in East Asian locales.
                 if mayStartCell { field.append("'") }
                 mayStartCell = false
             default: mayStartCell = false

@@ -11,7 +11,8 @@ package enum DataDecoder: Sendable {
     case automatic
     /// Leaves the bytes as they are.
     case raw
-    /// A signed big-endian integer of 1, 2, 4 or 8 bytes, as Kafka's `IntegerSerializer` and its siblings write it.
+    /// A signed big-endian integer of 1, 2, 4 or 8 bytes, as Kafka's `IntegerSerializer` and the related serializers
+    /// write it.
     case integer
     /// A big-endian IEEE 754 number of 4 or 8 bytes, as `FloatSerializer` and `DoubleSerializer` write it.
     case float
@@ -44,11 +45,11 @@ package enum DataDecoder: Sendable {
     }
 }
 
-/// Decodes the keys and values of one topic with the decoders that a query selects.
+/// A decoder of the keys and values of one topic, which applies the decoders that a query selects.
 struct RecordDecoding: Sendable {
     let topic: Identifier
     let query: RecordQuery
-    /// The decoding with registered schemas, or nil if no registry is configured.
+    /// The function that decodes data with registered schemas, or nil if no registry is configured.
     let schemas: SchemaDecoding?
 
     /// False if `decode` returns nil for every record.
@@ -67,7 +68,7 @@ struct RecordDecoding: Sendable {
         }
     }
 
-    /// Returns nil if the key or value is null, or if it is shown without decoding.
+    /// Decodes a record's key or value. Returns nil if the data is null or is shown without decoding.
     @ScanActor func decode(_ record: Record, isKey: Bool) async -> DecodedData? {
         guard let data = isKey ? record.key : record.value else { return nil }
         let decoder = isKey ? query.keyDecoder : query.valueDecoder

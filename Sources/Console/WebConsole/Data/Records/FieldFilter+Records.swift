@@ -30,7 +30,7 @@ extension FieldFilter {
         return true
     }
 
-    /// Parses JSON. Any other text is one string.
+    /// Parses text as JSON. Text that is not JSON becomes a single string value.
     private static func document(_ text: String) -> JSONValue {
         do { return try JSONValue(parsing: text) } catch { return .string(text) }
     }

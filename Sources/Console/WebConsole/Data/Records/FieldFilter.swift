@@ -13,7 +13,7 @@ package struct FieldFilter: Sendable {
     }
 
     enum Comparison: String, CaseIterable {
-        // The parser tries the cases in order, so an operator precedes the operators that are its prefix.
+        // The parser tries the cases in order, so `<=` and `>=` must come before `<` and `>`.
         case notEqual = "!="
         case lessOrEqual = "<="
         case greaterOrEqual = ">="
@@ -93,7 +93,8 @@ package struct FieldFilter: Sendable {
 }
 
 extension FieldFilter.Condition {
-    /// `!=` holds if the field exists and none of its values is equal. Any other comparison needs one matching value.
+    /// Returns true if the values of a field satisfy the condition. `!=` holds if the field exists and no value equals
+    /// the operand. Every other comparison needs one matching value.
     fileprivate func holds(for fields: [JSONValue]) -> Bool {
         switch comparison {
         case .exists: return fields.contains { $0 != .null }

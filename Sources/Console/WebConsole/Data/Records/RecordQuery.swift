@@ -20,7 +20,7 @@ package struct RecordQuery: Sendable {
     package var partition: Int32?
     package var start = Start.newest
     package var isolation = IsolationLevel.readUncommitted
-    /// The patterns that must all occur. A header is searched as `name=value`.
+    /// The byte patterns that the key, a header and the value must contain. A header is searched as `name=value`.
     package var key, header, value: BytePattern?
     /// The conditions on the fields of the decoded key, the decoded value and the headers.
     package var filter: FieldFilter?
@@ -88,13 +88,13 @@ package struct FoundRecord: Sendable {
 
     var decodedSize: Int { (decodedKey?.size ?? 0) + (decodedValue?.size ?? 0) }
 
-    /// The approximate memory in bytes that the record occupies, which is considerable even if it is empty.
+    /// The approximate memory in bytes that the record occupies, including its fixed overhead.
     var memorySize: Int { size + MemoryLayout<Self>.stride }
 }
 
 /// The result of one bounded read.
 package struct RecordPage: Sendable {
-    /// The matching records. Those of one partition are in offset order, and partitions are merged by timestamp.
+    /// The matching records. Each partition's records are in offset order, and the partitions are merged by timestamp.
     package var records: [FoundRecord] = []
     /// The next offset of each selected partition, or nil if it is unknown because the leader is unavailable.
     package var cursor: [Int64?] = []

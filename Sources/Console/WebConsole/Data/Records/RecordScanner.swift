@@ -10,12 +10,13 @@ internal import WireMessages
     package static let shared = ScanActor()
 }
 
-/// Performs one `RecordQuery`, in rounds of one Fetch request to each leader.
+/// The executor of one `RecordQuery`. Each round of the scan sends one Fetch request to each leader.
 @ScanActor package final class RecordScanner {
     /// The number of offsets before the end that a search for the newest matches covers, in all partitions together.
     private static let recentOffsets = 20_000
     private static let warningsMax = 10
-    /// A compressed record of 32 KiB can contain 16 million headers, which need gigabytes of memory once decoded.
+    /// The maximum number of headers of a record. A compressed record of 32 KiB can contain 16 million headers, which
+    /// need gigabytes of memory once decoded.
     private static let headersMax = 10_000
     /// The time for decoding the returned records with their schemas, in addition to the query's time limit.
     private static let decodingTime = Duration.seconds(8)
@@ -26,13 +27,12 @@ internal import WireMessages
         var records: ArraySlice<FoundRecord> = []
         /// The offset after the last scanned record.
         var next: Int64
-        /// The total size of `records`.
         var bytes = 0
     }
 
     private let query: RecordQuery
     private let fetcher: PartitionFetcher
-    /// Nil if the query decodes neither keys nor values.
+    /// The decoder of keys and values, or nil if the query decodes neither.
     private let decoder: RecordDecoding?
     private let deadline: Instant
     /// The selected partitions. `ends` and `page.cursor` have the same order.
@@ -41,7 +41,7 @@ internal import WireMessages
     private var ends: [Int64?] = []
     private var page = RecordPage()
     private var returnedBytes = 0
-    /// The memory of the candidates in the current round.
+    /// The memory in bytes that the matches of the current round occupy.
     private var candidateBytes = 0
     private var hasOmittedOlderRecords = false
 
@@ -241,7 +241,8 @@ internal import WireMessages
         return true
     }
 
-    /// Adds a match. A query for the newest records then discards the partition's oldest ones that exceed its limits.
+    /// Adds a match. A query for the newest records then discards the partition's oldest matches that exceed its
+    /// limits.
     private func add(_ match: FoundRecord, to found: inout Candidates) {
         found.records.append(match)
         found.bytes += match.size
@@ -318,7 +319,8 @@ internal import WireMessages
         return result
     }
 
-    /// Moves candidates to the page in timestamp order, and advances each cursor to its first candidate that is left.
+    /// Moves matches to the page in timestamp order, and sets each partition's cursor to its first match that did not
+    /// fit.
     private func merge(_ candidates: [Candidates]) {
         var waiting = candidates.filter { !$0.records.isEmpty }
         for found in candidates { page.cursor[found.index] = found.next }

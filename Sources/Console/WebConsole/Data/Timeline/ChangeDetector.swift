@@ -3,7 +3,8 @@ internal import Model
 internal import Platform
 package import Telemetry
 
-/// Finds a cluster's changes by comparing consecutive topologies, for a console that has no access to the metadata log.
+/// A detector of cluster changes that compares consecutive topologies, for a console that has no access to the metadata
+/// log.
 package actor ChangeDetector {
     package private(set) var log = ClusterChangeLog()
     private var previous: Topology?

@@ -5,7 +5,7 @@ package import Telemetry
 internal import Wire
 internal import WireMessages
 
-/// Determines which deleted topics one user may know of.
+/// A cache of the deleted topics that one user is authorized to describe.
 ///
 /// A Metadata request for a missing topic fails with an authorization error if the user may not describe it. The
 /// results are cached, because the broker logs each denial.

@@ -2,9 +2,9 @@ internal import InternalRecords
 package import Model
 package import Telemetry
 
-/// Builds the events that one user may see from a cluster's changes and its groups' rebalances.
+/// The list of events that one user may see, built from a cluster's changes and its groups' rebalances.
 package struct Timeline {
-    /// Events with the same summary and cause that are at most this far apart are shown as one.
+    /// The maximum time between two events with the same summary and cause that are merged into one event.
     private static let mergeWindow = Duration.seconds(5)
 
     private let limit: Int
@@ -13,7 +13,7 @@ package struct Timeline {
     /// The index of the oldest event about partitions, for each action and cause.
     private var mergeTargets: [String: Int] = [:]
 
-    /// - Parameter showsTopic: Returns true if events may name the topic. Other topics are not counted either.
+    /// Creates an empty timeline. `showsTopic` returns true for the topics that events may name or count.
     package init(limit: Int, showsTopic: @escaping (Identifier) -> Bool) {
         (self.limit, self.showsTopic) = (limit, showsTopic)
     }
@@ -48,7 +48,7 @@ package struct Timeline {
         }
     }
 
-    /// Adds the rebalances of `groups`, or of all sampled groups if it is nil.
+    /// Adds the rebalances of `groups`, or of all sampled groups if `groups` is nil.
     package mutating func addRebalances(of sample: UsageSample, groups: Set<Identifier>?) {
         let shown = sample.rebalances.lazy.filter { groups?.contains($0.group) ?? true }
         for (group, rebalance) in shown.prefix(limit) {
@@ -89,10 +89,11 @@ package struct Timeline {
         return [TimelineEvent(.topic, .info, "\(subject) \(verb)", cause: "A client requested it.")]
     }
 
-    /// Appends an event that is not newer than any other, or merges it into an event with the same action and cause.
+    /// Appends an event, or merges it into an event with the same action and cause. Events must be appended newest
+    /// first.
     private mutating func append(_ event: TimelineEvent) {
         guard event.partitionCount > 0 else {
-            // A broker event separates two outages, however close they are.
+            // Partition events before and after a broker event belong to different outages, so they are never merged.
             if event.kind == .broker { mergeTargets = [:] }
             return events.append(event)
         }

@@ -16,7 +16,8 @@ package struct TimelineEvent: Sendable {
     package var time: Timestamp
     package let kind: Kind
     package let severity: Severity
-    /// The summary, or for an event about partitions, the words that follow their number.
+    /// The text of the event. For an event about partitions, `summary` puts the partition or the count in front of this
+    /// text.
     let action: String
     package let cause: String
     package var broker: BrokerID?

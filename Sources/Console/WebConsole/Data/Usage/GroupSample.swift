@@ -36,7 +36,8 @@ package struct ListedGroup: Sendable {
 package struct GroupSample: Sendable {
     /// The maximum number of groups in one request.
     private static let batchSize = 200
-    /// The maximum number of share groups of one broker whose offsets a sample loads. Each needs its own request.
+    /// The maximum number of share groups of one broker whose offsets a sample loads. Each share group needs its own
+    /// request.
     private static let singleRequestsMax = 100
 
     /// The committed offsets, or the start offsets of a share group.

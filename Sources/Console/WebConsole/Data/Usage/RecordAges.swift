@@ -2,11 +2,12 @@ internal import ClientRuntime
 package import Model
 internal import Platform
 
-/// A cache of the timestamps of the records at committed offsets, from which the lag in seconds follows.
+/// A cache of the timestamps of the records at committed offsets, from which the console computes the lag in seconds.
 ///
-/// Each look-up fetches one batch. The caller's budget limits their number, and the cache makes a stalled group free.
+/// Each cache miss fetches one batch. The caller limits the number of fetches, and a stalled group needs no further
+/// fetch.
 package actor RecordAges {
-    /// A record's position. The topic ID distinguishes a topic from an earlier one with the same name.
+    /// A record's position. The topic ID distinguishes a topic from an earlier topic with the same name.
     private struct Position: Hashable {
         let topic: TopicID
         let partition: Int32
@@ -14,7 +15,7 @@ package actor RecordAges {
     }
 
     private static let entriesMax = 50_000
-    /// How long the cache does not fetch from a topic after an authorization failure, which the broker logs.
+    /// How long a topic is not fetched after an authorization failure, because the broker logs each denial.
     private static let denialTimeout = Duration.minutes(5)
 
     private let admin: Admin

@@ -21,7 +21,7 @@ package struct UsageHistory: Sendable {
 
     package static let span = Duration.hours(1)
     static let pointsMax = 360
-    /// The limit on the number of topic and group values in all points. Each takes about 100 bytes.
+    /// The limit on the number of topic and group values in all points. Each value takes about 100 bytes.
     static let valuesMax = 60_000
 
     /// The points, oldest first.

@@ -12,7 +12,7 @@ package struct Throughput: Hashable, Sendable {
 
 /// The offsets, sizes, throughput and consumer lag of a cluster at one time.
 package struct UsageSample: Sendable {
-    /// The maximum number of record look-ups for one group in one sample, and the time limit for all groups.
+    /// The maximum number of record look-ups for one group in one sample.
     private static let fetchesPerGroup = 8
     private static let lookUpTime = Duration.milliseconds(250)
     /// The average rate of record look-ups. The offsets of running consumers move, so the cache cannot serve them.
@@ -127,7 +127,7 @@ package struct GroupLag: Sendable {
     package private(set) var byPartition: [TopicPartition: Int64] = [:]
     /// The first unconsumed offset of each lagging partition, in descending order of lag.
     package private(set) var behind: [(partition: TopicPartition, offset: Int64)] = []
-    /// The sum of `byPartition`, or nil if that is empty.
+    /// The group's total lag, or nil if the lag of no partition is known.
     package private(set) var total: Int64?
 
     package init(

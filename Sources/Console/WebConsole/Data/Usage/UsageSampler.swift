@@ -2,7 +2,8 @@ internal import ClientRuntime
 internal import Model
 internal import Platform
 
-/// Takes `UsageSample`s in the background, from the first request for one until an hour after the last.
+/// A background task that takes `UsageSample`s. Sampling starts with the first request for a sample, and stops an hour
+/// after the last request.
 ///
 /// The interval grows with the size of the cluster, so that sampling takes a roughly constant share of a processor.
 package actor UsageSampler {
@@ -10,7 +11,7 @@ package actor UsageSampler {
     private static let intervalPerEntry = Duration.milliseconds(1)
     /// The minimum interval while no page is open, and the time after which a page counts as closed.
     private static let idleInterval = Duration.seconds(20)
-    /// How long a request waits for a sample if there is no recent one.
+    /// How long a request waits if no sample exists yet.
     private static let waitMax = Duration.milliseconds(600)
 
     private let admin: Admin
@@ -30,7 +31,8 @@ package actor UsageSampler {
         self.ages = ages
     }
 
-    /// Returns the latest sample and the history, and starts sampling. The sample is nil if the first one is not ready.
+    /// Returns the latest sample and the history, and starts sampling. The sample is nil until the first sample is
+    /// ready.
     package func usage(waits: Bool = true) async -> (sample: UsageSample?, history: UsageHistory) {
         let start = SystemClock.monotonic()
         lastRequest = start
@@ -67,7 +69,8 @@ package actor UsageSampler {
     /// Takes a sample and returns the time until the next one is due.
     private func takeSample() async -> Duration {
         do {
-            // A broker that has just failed delays the list of groups. The later topology omits that broker.
+            // The groups are listed first, because a broker that has just failed delays that request. The topology that
+            // is loaded afterwards then omits the failed broker.
             let listed = try await groups.value()
             let topology = try await topology.value()
             let sample = await UsageSample.load(topology, listed, after: latest, using: admin, ages)
@@ -75,7 +78,8 @@ package actor UsageSampler {
             history.append(sample)
             return Self.intervalMin + Self.intervalPerEntry * sample.entryCount(topology)
         } catch {
-            // The routes load the same topology and groups, and report the error. Old values would be misleading.
+            // The error is not logged here, because the routes load the same topology and groups and report the error.
+            // The old sample would be misleading.
             latest = nil
             return Self.intervalMin
         }

@@ -1,6 +1,6 @@
 internal import Model
 
-/// A way in which a reader's subschema accepts less than a writer's.
+/// A constraint by which a reader's JSON subschema accepts fewer values than the writer's subschema.
 struct Difference {
     /// The position of a value inside its parent.
     enum Step {
@@ -8,21 +8,22 @@ struct Difference {
         case item(Int)
     }
 
-    /// The name that Confluent's registry uses.
+    /// The name that Confluent's registry uses for this kind of difference.
     let kind: String
     let writer: Facet
     let reader: Facet
     /// The keyword's path below the subschema, such as `maxLength`.
     let keyword: String?
-    /// The predicate of a sentence about the value.
+    /// The problem as a phrase that follows `subject` in the message, such as "has fewer alternatives".
     let problem: String
     let fix: String
-    /// A warning concerns a keyword that the registry's rules ignore. It is reported only if it has an example.
+    /// The severity. A warning concerns a keyword that Confluent's rules ignore, and is reported only if an example
+    /// record is found.
     var severity = Incompatibility.Severity.error
-    /// The steps from the value up to the compared instance, each with the writer's schema of the parent.
+    /// The path from the differing value up to the whole record. Each step has the writer's schema of the parent.
     var reversedPath: [(parent: NodeID, step: Step)] = []
 
-    /// The subject of a sentence about the value.
+    /// The start of the message, which names the differing value, such as "The field address.city".
     var subject: String {
         let path = reversedPath.reversed().map { _, step in
             switch step {
@@ -65,7 +66,8 @@ struct Differences {
                 fix: fix, severity: severity))
     }
 
-    /// Adds the differences of a subschema, which applies at `step` or else to the same value.
+    /// Adds the differences of a subschema. `step` is the property or item that the subschema applies to, or nil if the
+    /// subschema applies to the same value.
     mutating func add(_ nested: Differences, at step: Difference.Step? = nil) {
         for var difference in nested.errors + nested.warnings {
             if let step { difference.reversedPath.append((writer.node, step)) }

@@ -1,11 +1,11 @@
 internal import Model
 internal import TextFormats
 
-/// Searches for a record that shows a `Difference`.
+/// A search for an example record that demonstrates a `JSONSchemaDifference`.
 ///
-/// It tries values near the bounds of both subschemas, and embeds each in a minimal record. It returns a record only
-/// after the writer's schema has accepted it and the reader's has rejected it. It cannot generate a string for a
-/// pattern, so it relies on `default` and `examples` there.
+/// The search tries values near the bounds of both subschemas, and embeds each value in a minimal record. A record is
+/// returned only if the writer's schema accepts it and the reader's schema rejects it. The search cannot generate a
+/// string for a pattern, so it relies on `default` and `examples` there.
 struct ExampleSearch {
     private static let lengthMax = 300
     private static let branchesMax = 8
@@ -29,7 +29,7 @@ struct ExampleSearch {
         )
     }
 
-    /// Returns nil if there is no example among the candidates, or if the search reaches its step limit.
+    /// Returns an example record, or nil if no candidate is an example or the search reaches its step limit.
     mutating func example(for difference: Difference) -> JSONValue? {
         do {
             let limits = schemas[difference.reader].keywords
@@ -78,7 +78,8 @@ struct ExampleSearch {
         return nil
     }
 
-    /// Returns values that the subschema may accept. With `limits`, it includes values that those keywords may reject.
+    /// Returns values that the subschema may accept. If `limits` is given, the result includes values that the keywords
+    /// in `limits` may reject.
     private mutating func candidates(_ id: NodeID, near limits: Keywords?, depth: Int)
         throws(PayloadError) -> [JSONValue]
     {
@@ -222,7 +223,7 @@ struct ExampleSearch {
         }
     }
 
-    /// Returns `value`, with the members of `base` that it lacks if both are objects.
+    /// Returns `value`. If both arguments are objects, the members that only `base` has are added.
     private static func merge(_ base: JSONValue, _ value: JSONValue) -> JSONValue {
         guard let old = base.members, let new = value.members else { return value }
         let names = Set(new.map(\.name))

@@ -48,12 +48,12 @@ struct Facet: Hashable {
     }
 }
 
-/// One of the two schemas of a comparison.
+/// The role of a schema in a comparison.
 enum Side {
     case writer, reader
 }
 
-/// The two schemas of a comparison.
+/// The writer's and the reader's schema of a comparison.
 struct SchemaPair {
     let writer: SchemaGraph
     let reader: SchemaGraph
@@ -78,7 +78,7 @@ struct SchemaPair {
         return Facet(side: side, node: node, kind: .conjunction)
     }
 
-    /// Returns the branches of a facet that has a criterion.
+    /// Returns the branches of an `allOf`, `anyOf` or `oneOf` facet.
     func branches(of parent: Facet) -> [Facet] {
         let keywords = self[parent].keywords
         func facets(_ nodes: [NodeID]?) -> [Facet] { (nodes ?? []).map { facet($0, parent.side) } }

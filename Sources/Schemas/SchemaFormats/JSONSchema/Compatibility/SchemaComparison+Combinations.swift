@@ -62,7 +62,7 @@ extension SchemaComparison {
         try matchBranches(old.branches, new.branches, &found)
     }
 
-    /// Returns the number of branches that are not equivalent to an earlier one.
+    /// Returns the number of branches that are not equivalent to an earlier branch.
     private mutating func distinctCount(_ branches: [Facet]) throws(PayloadError) -> Int {
         var distinct: [Facet] = []
         search: for branch in branches {
@@ -93,7 +93,7 @@ extension SchemaComparison {
             "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
             "has a branch that no branch of the reader's schema accepts",
             fix: "Keep each branch compatible, or add the changed branch next to the old one.")
-        // The differences of the most similar branches name the field that changed.
+        // Also report the differences from the most similar branch, because they name the field that changed.
         for index in unmatched.prefix(Differences.countMax) {
             let similar = new.indices.filter {
                 matching.partners[$0] == nil && new[$0].kind == old[index].kind
@@ -113,7 +113,8 @@ extension SchemaComparison {
         var visited: Set<Int> = []
     }
 
-    /// Searches for an augmenting path (Kuhn's algorithm). It tries the same position first, which usually matches.
+    /// Searches for an augmenting path (Kuhn's algorithm). The branch at the same position is tried first, because it
+    /// usually matches.
     private mutating func augment(_ matching: inout Matching, from index: Int, depth: Int = 0)
         throws(PayloadError) -> Bool
     {

@@ -1,7 +1,7 @@
 internal import Model
 
 extension SchemaComparison {
-    /// What an object or a tuple permits beyond its declared properties or items.
+    /// The rule of an object or a tuple for properties or items that it does not declare.
     private enum ContentModel {
         case open, closed
         case partiallyOpen(NodeID)
@@ -84,7 +84,7 @@ extension SchemaComparison {
             case .partiallyOpen = contentModel(old.rest, found.writer.side),
             new.prefix.contains(where: { schemas.facet($0, found.reader.side).kind != .anything })
         {
-            // Confluent's registry judges a tuple's items without regard to the writer's `items`.
+            // Confluent's registry checks a tuple's items without regard to the writer's `items`.
             found.add(
                 "ITEM_ADDED_TO_OPEN_CONTENT_MODEL", at: "items",
                 "is a list in the writer's schema and a tuple in the reader's",
@@ -117,7 +117,7 @@ extension SchemaComparison {
             || schemas[schemas.facet(node, side)].keywords.defaultValue != nil
     }
 
-    /// Returns what an object permits for a property that is not in its `properties`.
+    /// Returns the content model that applies to a property that is not in the object's `properties`.
     private mutating func contentModel(
         for name: Identifier, in object: ObjectKeywords, _ side: Side
     ) throws(PayloadError) -> ContentModel {
@@ -126,7 +126,7 @@ extension SchemaComparison {
             side)
     }
 
-    /// Judges a property or an item that only the reader declares, by the writer's content model.
+    /// Checks a property or an item that only the reader declares against the writer's content model.
     private mutating func compareAdded(
         _ step: Difference.Step, _ node: NodeID, with model: ContentModel, isRequired: Bool = false,
         _ found: inout Differences
@@ -148,7 +148,7 @@ extension SchemaComparison {
         found.add(added, at: step)
     }
 
-    /// Judges a property or an item that only the writer declares, by the reader's content model.
+    /// Checks a property or an item that only the writer declares against the reader's content model.
     private mutating func compareRemoved(
         _ step: Difference.Step, _ node: NodeID, with model: ContentModel,
         _ found: inout Differences

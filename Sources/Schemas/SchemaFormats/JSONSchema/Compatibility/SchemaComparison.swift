@@ -1,17 +1,18 @@
 internal import TextFormats
 
-/// Decides whether a reader's schema accepts everything that a writer's does, by the rules of Confluent's registry.
+/// The check that a reader's JSON schema accepts every value that a writer's schema accepts, by the rules of
+/// Confluent's registry.
 ///
 /// The rules compare keyword by keyword, so they reject some changes that are harmless. A recursive pair of subschemas
 /// is assumed to be compatible while its own comparison is in progress. The methods throw if they exceed a limit.
 struct SchemaComparison {
     static let depthMax = 150
-    /// The limit on the memory of the remembered differences. Each pair of subschemas has its own copies.
+    /// The limit on the memory of the cached differences. Each pair of subschemas has its own copies.
     private static let resultBytesMax = 64 << 20
 
     let schemas: SchemaPair
     let policy: CompatibilityPolicy
-    /// Matches property names against patterns, and holds the step limit of the comparison.
+    /// The validator that matches property names against patterns and enforces the step limit of the comparison.
     var validator: Validator
     private var results: [[Facet]: Differences] = [:]
     /// The keys of the compatible results, in the order in which their comparisons started.
@@ -142,7 +143,7 @@ struct SchemaComparison {
 
 extension Keywords {
     /// Whether no other subschema applies to the same value. The `unevaluated` keywords then act like the `additional`
-    /// ones.
+    /// keywords.
     private var isSelfContained: Bool {
         references.isEmpty && allOf == nil && anyOf == nil && oneOf == nil && condition == nil
     }

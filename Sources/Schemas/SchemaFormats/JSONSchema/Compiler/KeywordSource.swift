@@ -54,7 +54,7 @@ struct KeywordSource {
         }
     }
 
-    /// Converts an array of strings.
+    /// Returns the elements of an array of strings, or nil for any other JSON value.
     static func names(in json: JSONValue) -> [Identifier]? {
         let names = json.array?.compactMap { $0.string.map { Identifier($0) } }
         return names?.count == json.array?.count ? names : nil

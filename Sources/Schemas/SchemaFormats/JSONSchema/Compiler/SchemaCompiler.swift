@@ -3,15 +3,15 @@ internal import Model
 internal import Patterns
 internal import TextFormats
 
-/// Builds a `SchemaGraph` from JSON documents. It compiles the subschemas first, and then resolves the references that
-/// validation can reach.
+/// A compiler that builds a `SchemaGraph` from JSON documents. It compiles the subschemas first, and then resolves the
+/// references that validation can reach.
 struct SchemaCompiler {
     /// The maximum size in bytes of a schema together with the references that it uses.
     static let sizeMax = 4 << 20
     static let nodesMax = 50_000
     /// The maximum length in bytes of an address or of the pointer to a subschema.
     static let locationLengthMax = 2_048
-    /// The limit on pattern instructions and on the members that pointers pass.
+    /// The maximum number of steps for compiling patterns and for following JSON pointers.
     static let workMax = 20_000_000
 
     /// A document, or a subschema with an `$id`.
@@ -26,7 +26,7 @@ struct SchemaCompiler {
         var dynamicAnchors: [String: NodeID] = [:]
     }
 
-    /// Whether a keyword with an invalid value is an error. Otherwise it is ignored.
+    /// Whether a keyword with an invalid value is an error. If false, such a keyword is ignored.
     let isStrict: Bool
     var nodes = [Keywords()]
     var resources: [Resource] = []
@@ -39,8 +39,9 @@ struct SchemaCompiler {
     var pointerTargetsSize = 0
     private(set) var work = 0
     private var size = 0
-    /// A base address is written once but is hashed for each reference, and percent-encoding hides combining marks from
-    /// the JSON parser. Each use of an address or an anchor is therefore charged.
+    /// The limit on the cost of hashing non-ASCII addresses. A base address is written once but is hashed for each
+    /// reference, and percent-encoding hides combining marks from the JSON parser. Each use of an address or an anchor
+    /// is therefore charged.
     private var normalization = UnicodeNormalizationBudget()
     private var patterns: [Identifier: SchemaPattern] = [:]
 
@@ -67,7 +68,8 @@ struct SchemaCompiler {
     mutating func spend(_ steps: Int) throws(SchemaError) {
         work += steps
         if SchemaCancellation.isCancelled {
-            // A stored schema's invalid keywords are ignored, unless the work limit is exceeded.
+            // Errors in a stored schema's keywords are ignored unless the work limit is exceeded, so exceeding the
+            // limit makes the cancellation propagate.
             work = Self.workMax + 1
             throw SchemaError(SchemaCancellation.message)
         }
@@ -102,7 +104,6 @@ struct SchemaCompiler {
             != false
     }
 
-    /// Compiles a subschema.
     mutating func add(_ json: JSONValue, at location: String, resource: Int) throws(SchemaError)
         -> NodeID
     {
@@ -134,13 +135,13 @@ struct SchemaCompiler {
     private mutating func identify(
         _ node: NodeID, _ source: KeywordSource, json: JSONValue, enclosing: Int
     ) throws(SchemaError) -> Int {
-        // A copy of the whole resource would duplicate its anchors at each change.
+        // Only four fields are copied. A copy of the whole resource would force a copy of its anchors at each change.
         let parent = (
             uri: resources[enclosing].uri, location: resources[enclosing].location,
             draft: resources[enclosing].draft, validates: resources[enclosing].validates
         )
         var index = enclosing
-        // Until draft 7, `$ref` hides its siblings.
+        // Up to draft 7, the keywords next to a `$ref` are ignored.
         let isHidden = parent.draft <= .draft7 && source["$ref"] != nil
         if !isHidden, let id = source[parent.draft == .draft4 ? "id" : "$id"]?.string {
             let (address, anchor) = URIReference.split(id)
@@ -153,7 +154,8 @@ struct SchemaCompiler {
                 try applyMetaSchema(to: &resource)
                 index = resources.count
                 resources.append(resource)
-                // The `$id` of a document replaces its name as the base, and takes over that name.
+                // A document's `$id` becomes its base address, and the document's name then refers to the same
+                // resource.
                 let isDocument = source.location == parent.location
                 if isDocument { resourcesByURI[parent.uri] = index }
                 if isDocument || resourcesByURI[uri] == nil { resourcesByURI[uri] = index }

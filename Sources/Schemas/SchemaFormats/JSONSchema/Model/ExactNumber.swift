@@ -7,7 +7,7 @@ struct ExactNumber: Hashable, Comparable, Sendable {
     /// The cap on an exponent. It is larger than the digit count of any input, and small enough to avoid overflow.
     private static let exponentMax = 1 << 48
 
-    /// -1, 0 or 1.
+    /// The sign of the number: -1, 0 or 1.
     let sign: Int
     /// The significant digits, without leading or trailing zeros.
     let digits: [UInt8]

@@ -50,7 +50,6 @@ struct Keywords: Sendable {
     var types: [InstanceType]?
     /// The values of `enum` and of `const`. An instance must be in each of these sets.
     var allowedValues: [AllowedValues] = []
-    /// The value of `default`.
     var defaultValue: JSONValue?
     var examples: [JSONValue] = []
 
@@ -86,7 +85,6 @@ struct Keywords: Sendable {
 struct AllowedValues: Sendable {
     let values: [JSONValue]
     let keys: Set<InstanceKey>
-    /// The total size of the keys in bytes.
     let keyBytes: Int
 
     init(_ values: [JSONValue]) {
@@ -112,7 +110,6 @@ struct NumberKeywords: Sendable {
     }
 }
 
-/// A compiled regular expression and its text.
 struct SchemaPattern: Sendable {
     let text: String
     let compiled: SearchPattern
@@ -128,7 +125,8 @@ struct ArrayKeywords: Sendable {
     var prefix: [NodeID] = []
     /// The schema of the items after `prefix`: `items` or `additionalItems`.
     var rest: NodeID?
-    /// `additionalItems` without an array of `items`. Validation ignores it, but the compatibility rules do not.
+    /// The schema of `additionalItems` if `items` is not an array. Validation ignores this schema, but the
+    /// compatibility rules compare it.
     var ignoredRest: NodeID?
     var contains, unevaluated: NodeID?
     var minItems, maxItems, minContains, maxContains: Int?

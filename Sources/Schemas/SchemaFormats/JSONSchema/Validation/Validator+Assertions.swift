@@ -104,7 +104,7 @@ extension Validator {
         return "does not match the pattern \"\(pattern.text.prefix(80))\""
     }
 
-    /// Stands in for a reference to a meta-schema: an instance is valid if it compiles.
+    /// Validates an instance against a meta-schema. The instance is valid if it compiles as a schema.
     private mutating func checkSchema(_ instance: JSONValue, draft: Draft) throws(PayloadError)
         -> String?
     {

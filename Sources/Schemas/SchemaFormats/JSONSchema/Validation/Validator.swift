@@ -3,7 +3,7 @@ internal import TextFormats
 /// The first reason why an instance does not match a schema.
 struct Violation {
     let node: NodeID
-    /// The predicate of a sentence about the instance, such as "is less than 3".
+    /// The problem as a phrase that follows the value in the message, such as "is less than 3".
     let problem: String
     /// The member names and item indexes from the offending value up to the validated instance.
     var reversedPath: [String] = []
@@ -13,7 +13,8 @@ struct Violation {
     }
 }
 
-/// Validates instances against a `SchemaGraph`. `format` and the content keywords are annotations, and have no effect.
+/// A validator of JSON values against a `SchemaGraph`. `format` and the content keywords are annotations, and have no
+/// effect.
 ///
 /// Its methods return a `Violation` for an invalid instance, and throw if they exceed a limit. A schema of a few
 /// hundred bytes can otherwise take exponential time.
@@ -26,19 +27,20 @@ struct Validator {
     typealias Evaluated = Set<Int>
 
     let graph: SchemaGraph
-    /// The factor by which the worst case of a pattern is discounted.
+    /// The divisor that is applied to the worst-case cost of matching a pattern.
     let patternDiscount: Int
     private var remainingSteps: Int
     /// The resource of each schema that is being evaluated, outermost first.
     private var dynamicScope: [Int] = []
 
-    /// Creates a validator for records. They may contain long strings, for which RE2 almost always runs an automaton
+    /// Creates a validator for records. Records may contain long strings, for which RE2 almost always runs an automaton
     /// with one step per byte.
     init(_ graph: SchemaGraph) {
         (self.graph, remainingSteps, patternDiscount) = (graph, 2_000_000, 16)
     }
 
-    /// Creates a validator for a compatibility check. That runs on the server, so patterns count with their worst case.
+    /// Creates a validator for a compatibility check. The check runs on the server, so each pattern is charged its
+    /// worst-case cost.
     init(_ graph: SchemaGraph, stepsMax: Int) {
         (self.graph, remainingSteps, patternDiscount) = (graph, stepsMax, 1)
     }
@@ -61,7 +63,8 @@ struct Validator {
         return try apply(id, to: instance, &evaluated)
     }
 
-    /// Evaluates a schema. If the instance is valid, it adds the children that the schema evaluated to `evaluated`.
+    /// Evaluates a schema. If the instance is valid, this method adds the children that the schema evaluated to
+    /// `evaluated`.
     mutating func apply(_ id: NodeID, to instance: JSONValue, _ evaluated: inout Evaluated)
         throws(PayloadError) -> Violation?
     {

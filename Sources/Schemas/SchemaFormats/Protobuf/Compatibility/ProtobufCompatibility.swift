@@ -1,6 +1,7 @@
 internal import TextFormats
 
-/// Compares the schema of written data with the schema of a reader, by the rules of Confluent's registry.
+/// The compatibility check of a reader's Protobuf schema against a writer's schema, by the rules of Confluent's
+/// registry.
 ///
 /// Messages are matched by name and fields by number. Imported messages are compared if a field uses them.
 struct ProtobufCompatibility {
@@ -189,7 +190,8 @@ struct ProtobufCompatibility {
             .first?.text
     }
 
-    /// Reports fields that could be set together before, of which the reader would keep only one.
+    /// Reports fields that the writer can set together but that the reader has in one oneof, which keeps only one
+    /// field.
     private mutating func compareOneofs(
         _ writer: ProtobufMessage, _ reader: ProtobufMessage, path: String
     ) {

@@ -1,4 +1,4 @@
-/// Compares a record as its writer's schema decodes it with the same record as a reader's schema decodes it.
+/// A check that a reader's Protobuf schema decodes a record to the same values as the writer's schema.
 struct ProtobufReadCheck {
     let writerTypes: ProtobufTypes
     let readerTypes: ProtobufTypes

@@ -1,6 +1,7 @@
 internal import TextFormats
 
-/// Builds example records in the JSON mapping. No value is zero, so that every field appears in the encoding.
+/// A generator of example records in Protobuf's JSON mapping. No value is zero, so that every field appears in the
+/// encoding.
 struct ProtobufSample {
     private static let depthMax = 3
     private static let fieldsMax = 8

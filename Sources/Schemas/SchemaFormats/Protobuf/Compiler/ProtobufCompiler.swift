@@ -1,7 +1,7 @@
 internal import Bytes
 internal import CProtobuf
 
-/// Parses and links a schema and its imports with libprotobuf.
+/// A compiler that parses and links a schema and its imports with libprotobuf.
 // SAFETY: this object owns the pointer from `init` to `deinit`.
 @safe final class ProtobufCompiler {
     /// The maximum size in bytes of a schema together with its references.
@@ -65,7 +65,7 @@ internal import CProtobuf
     }
 
     private func addBuiltInImports(of descriptor: [UInt8]) throws(SchemaError) {
-        // Escapes and Base64 hide the strings of a schema from the JSON parser, which has the same limit.
+        // The JSON parser applies the same limit, but cannot see strings that are escaped or Base64-encoded.
         var budget = UnicodeNormalizationBudget()
         guard budget.charge(String(decoding: descriptor, as: UTF8.self)) else {
             throw SchemaError("the strings of the file have too many combining marks")

@@ -1,4 +1,4 @@
-/// A message type.
+/// A Protobuf message type.
 public final class ProtobufMessage: Sendable {
     /// A set of fields of which at most one has a value.
     public struct Oneof: Sendable {
@@ -42,13 +42,13 @@ public final class ProtobufMessage: Sendable {
         name = pair.name
         self.fullName = fullName
         self.fields = fields
-        // The oneofs of proto3's optional fields have no members here, and follow all others.
+        // The synthetic oneofs of proto3's optional fields have no members here, and come after all declared oneofs.
         oneofs = pair.children(8).enumerated().compactMap { index, oneof in
             members[index].map { Oneof(name: oneof.name, options: oneof.options(2), fields: $0) }
         }
         let options = pair.options(7)
         self.options = options
-        // The linker does not see the option if the entry has a name that it would reject.
+        // The linked descriptor lacks `map_entry` if the entry has a name that the linker would reject.
         let hasEntryFields =
             fields.map(\.number).sorted() == [1, 2] && !fields.contains { $0.label == .repeated }
         isMapEntry =
@@ -81,7 +81,7 @@ public final class ProtobufMessage: Sendable {
     var withDescendants: [ProtobufMessage] { [self] + messages.flatMap(\.withDescendants) }
 }
 
-/// An enum type.
+/// A Protobuf enum type.
 public final class ProtobufEnum: Sendable {
     /// A named value of an enum.
     public struct Constant: Sendable {
@@ -93,7 +93,7 @@ public final class ProtobufEnum: Sendable {
     public let name: String
     /// The name with the package and the enclosing messages.
     public let fullName: String
-    /// The constants in declaration order. There is at least one.
+    /// The constants in declaration order. The list is never empty.
     public let constants: [Constant]
     public let options: [ProtobufOption]
     let reserved: ReservedFields
@@ -127,7 +127,7 @@ struct ReservedFields: Sendable {
     let ranges: [ClosedRange<Int32>]
     let names: [String]
 
-    /// Reads range messages. The ranges of a message exclude their end, and those of an enum include it.
+    /// Reads range messages. The ranges of a message exclude their end, and the ranges of an enum include their end.
     static func ranges(_ protos: [DescriptorProto], includesEnd: Bool) -> [ClosedRange<Int32>] {
         protos.map { range in
             let start = range.int32(1) ?? 0

@@ -2,7 +2,6 @@ internal import Bytes
 
 /// An option of a file, message, field or other element, as it was written.
 public struct ProtobufOption: Hashable, Sendable {
-    /// The value of an option.
     public enum Value: Hashable, Sendable {
         /// A number, `true`, `false` or the name of an enum constant.
         case token(String)

@@ -1,4 +1,4 @@
-/// Rewrites the options of an element before they are printed.
+/// A rewriter that brings the options of a Protobuf element into a uniform form before they are printed.
 ///
 /// The same options can be written in several ways, and Confluent's Java library prints a schema in its own way before
 /// it looks the schema up (decision 0166).
@@ -7,10 +7,10 @@ struct OptionRewriter {
         /// The options as they were written, except that the values of a repeated field form one list. Confluent's
         /// Java library and Confluent's registry print this form.
         case canonical
-        /// One spelling for each meaning: sorted and fully qualified names, a message instead of paths such as
-        /// `(a).b`, decimal numbers, and lists only for several values.
+        /// The form in which equivalent options have the same text: sorted and fully qualified names, a message instead
+        /// of paths such as `(a).b`, decimal numbers, and lists only for several values.
         case normalized
-        /// The normalized form with `foldingLatin1` applied to strings. It is only compared, and never stored.
+        /// The normalized form with `foldingLatin1` applied to strings. This form is only compared, and never stored.
         case comparable
     }
 
@@ -25,7 +25,7 @@ struct OptionRewriter {
     /// The prefixes with which a relative name is resolved, innermost first.
     private var prefixes: [String] = []
 
-    /// - Parameter scope: The package of the file.
+    /// Creates a rewriter. `scope` is the package of the file.
     init(form: Form, extensionNames: Set<String>, scope: String?) {
         (self.form, self.extensionNames) = (form, extensionNames)
         enter(scope ?? "")

@@ -1,4 +1,4 @@
-/// Prints a file in the registry's canonical form, which has a fixed layout and no comments.
+/// A printer of .proto files in the registry's canonical form, which has a fixed layout and no comments.
 ///
 /// The normalized form also sorts everything whose order has no meaning, and qualifies type names. Messages always keep
 /// their order, because the message indexes in records depend on it.
@@ -54,7 +54,7 @@ struct ProtobufPrinter {
         return body.isEmpty ? [head + " {}"] : [head + " {"] + indented(body) + ["}"]
     }
 
-    /// Every level of nesting copies its lines here, so a cancelled request stops here.
+    /// Indents lines. Every level of nesting copies its lines in this method, so it also checks for cancellation.
     private func indented(_ lines: Lines) -> Lines {
         SchemaCancellation.isCancelled ? [] : lines.map { $0.isEmpty ? "" : "  " + $0 }
     }
@@ -118,7 +118,7 @@ struct ProtobufPrinter {
         if isPrintedAsMap(field), let (key, value) = types.mapEntry(of: field) {
             head = "map<\(type(key)), \(type(value))>"
         }
-        // Some clients state the default JSON name of every field.
+        // Some clients write the default `json_name` of every field explicitly. Normalization removes it.
         let implied = ProtobufOption(
             name: "json_name", value: .string(Array(ProtobufField.camelCase(field.name).utf8)))
         let options = field.options.filter { !isNormalized || $0 != implied }
@@ -126,7 +126,7 @@ struct ProtobufPrinter {
     }
 
     private func enumeration(_ type: ProtobufEnum) -> Lines {
-        // The first constant is the default value.
+        // The first constant stays first, because it is the enum's default value.
         let constants =
             type.constants.prefix(1) + sorted(Array(type.constants.dropFirst()), by: \.number)
         let lines = constants.flatMap { declaration("\($0.name) = \($0.number)", $0.options) }

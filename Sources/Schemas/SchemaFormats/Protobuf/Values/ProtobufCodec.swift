@@ -7,7 +7,7 @@ struct WorkBudget {
 
     init(payloadSize: Int) { remaining = (8 << 20) + 64 * payloadSize }
 
-    /// Spends `cost` steps or bytes of output.
+    /// Charges `cost` steps or bytes of output, and throws if the budget is exhausted.
     mutating func spend(_ cost: Int) throws(PayloadError) {
         if SchemaCancellation.isCancelled(spending: cost, of: remaining) {
             throw PayloadError(SchemaCancellation.message)
@@ -18,7 +18,7 @@ struct WorkBudget {
         }
     }
 
-    /// Accounts for a string of the payload that is going to be compared or split as text.
+    /// Charges the cost of comparing or splitting a non-ASCII string from the payload.
     mutating func spend(comparing text: String) throws(PayloadError) {
         guard normalization.charge(text) else {
             throw PayloadError("A type URL or a field mask has too many combining marks.")
@@ -33,7 +33,7 @@ struct WorkBudget {
     }
 }
 
-/// Converts between Protobuf's binary encoding and `ProtobufValue`.
+/// A converter between Protobuf's binary encoding and `ProtobufValue`.
 ///
 /// As in the official libraries, the decoder skips unknown fields and fields with another wire type, and merges
 /// repeated occurrences of a message field.

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import TextFormats
 
-/// Converts proto3's JSON mapping to a message. It accepts field names and JSON names, and rejects unknown names.
+/// A parser of proto3's JSON mapping. The parser accepts field names and JSON names, and rejects unknown names.
 struct ProtobufJSONParser {
     let codec: ProtobufCodec
     private var types: ProtobufTypes { codec.types }

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import TextFormats
 
-/// Converts a message to proto3's JSON mapping. Unset fields without presence are printed with their default values.
+/// A printer of messages in proto3's JSON mapping. Unset fields without presence are printed with their default values.
 struct ProtobufJSONPrinter {
     var codec: ProtobufCodec
     /// Whether Confluent's decimals appear as numbers. The result is then not proto3's JSON mapping.
@@ -33,7 +33,7 @@ struct ProtobufJSONPrinter {
         return .object(members)
     }
 
-    /// Returns nil if the fields are not a decimal that `DecimalText` can format.
+    /// Returns the number in a `confluent.type.Decimal` message, or nil if `DecimalText` cannot format it.
     private static func decimal(_ fields: ProtobufValue.Fields) -> JSONNumber? {
         guard case .bytes(let bytes) = fields[1] ?? .bytes([]),
             case .int(let scale) = fields[3] ?? .int(0)
@@ -121,7 +121,7 @@ struct ProtobufJSONPrinter {
         }
     }
 
-    /// A packed message whose type the schema does not contain is printed in Base64.
+    /// Returns the JSON form of an `Any` message. A packed message of an unknown type is printed in Base64.
     private mutating func any(_ fields: ProtobufValue.Fields, depth: Int) throws(PayloadError)
         -> JSONValue
     {

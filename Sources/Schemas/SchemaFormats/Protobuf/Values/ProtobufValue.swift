@@ -1,6 +1,6 @@
 internal import Bytes
 
-/// The value of a field, for a program that learns the schema at run time.
+/// The value of a Protobuf field, for programs that load their schema at run time.
 public enum ProtobufValue: Hashable, Sendable {
     /// The fields of a message that have a value, by field number.
     public typealias Fields = [Int32: ProtobufValue]
@@ -32,10 +32,10 @@ public enum ProtobufValue: Hashable, Sendable {
         }
     }
 
-    /// The fields of a message. Any other value has none.
+    /// The fields of a message, or an empty dictionary if this value is not a message.
     public var fields: Fields { if case .message(let fields) = self { fields } else { [:] } }
 
-    /// The elements of a list. Any other value is its only element.
+    /// The elements of a list. A value that is not a list is returned as the only element.
     public var elements: [ProtobufValue] {
         if case .list(let elements) = self { elements } else { [self] }
     }

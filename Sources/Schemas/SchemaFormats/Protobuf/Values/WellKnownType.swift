@@ -3,10 +3,10 @@ internal import TextFormats
 /// A message of the google.protobuf package that has a JSON form of its own.
 enum WellKnownType {
     case any, timestamp, duration, fieldMask, value
-    /// A wrapper, `Struct` or `ListValue`. Its JSON form is that of its only field.
+    /// A wrapper type, `Struct` or `ListValue`, which is represented in JSON by the value of its only field.
     case transparent(ProtobufField)
 
-    /// The seconds of 0001-01-01T00:00:00Z and of 9999-12-31T23:59:59Z.
+    /// The range from 0001-01-01T00:00:00Z to 9999-12-31T23:59:59Z, in seconds since the Unix epoch.
     private static let timestampSeconds: ClosedRange<Int64> = -62_135_596_800...253_402_300_799
     private static let durationSeconds: ClosedRange<Int64> = -315_576_000_000...315_576_000_000
     private static let transparentNames: Set<String> = [
@@ -93,21 +93,22 @@ enum WellKnownType {
         String((String(repeating: "0", count: width) + String(number)).suffix(width))
     }
 
-    /// Returns 0, 3, 6 or 9 decimal places.
+    /// Formats nanoseconds as a fraction with 0, 3, 6 or 9 decimal places.
     private static func fraction(_ nanos: Int64) -> String {
         var digits = padded(nanos, 9)
         while digits.hasSuffix("000") { digits.removeLast(3) }
         return digits.isEmpty ? "" : "." + digits
     }
 
-    /// Parses an empty text, or a point and up to 9 digits.
+    /// Parses a fraction of a second into nanoseconds. The text must be empty, or a point and up to 9 digits.
     private static func nanos(_ fraction: Substring) -> Int64? {
         guard !fraction.isEmpty else { return 0 }
         guard fraction.first == ".", (2...10).contains(fraction.count) else { return nil }
         return numbers((fraction.dropFirst() + "00000000").prefix(9), layout: "000000000")?.first
     }
 
-    /// Returns the numbers in a text that has a digit wherever `layout` has a zero, and is otherwise equal to it.
+    /// Returns the numbers in `text`, or nil if the text does not match `layout`, in which each zero stands for a
+    /// digit.
     private static func numbers(_ text: Substring, layout: String) -> [Int64]? {
         let matches = text.elementsEqual(layout) {
             $1 == "0" ? $0.isASCII && $0.isNumber : $0 == $1

@@ -1,4 +1,4 @@
-// The access control lists.
+// The ACLs page.
 
 import { post } from '../../core/api.js';
 import { h } from '../../core/dom.js';

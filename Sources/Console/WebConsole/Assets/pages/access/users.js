@@ -1,4 +1,4 @@
-// The SCRAM credentials that the cluster stores.
+// The page of the SCRAM credentials that the cluster stores.
 
 import { post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
@@ -53,7 +53,7 @@ export default function usersPage() {
   ];
 }
 
-/** `credential` is null for a new user. */
+/** Opens the dialog that changes the password of `credential`, or that adds a user if `credential` is null.
 function openPassword(credential) {
   openForm({
     title: credential ? `Change the password of ${credential.name}` : 'Add user',

@@ -1,4 +1,4 @@
-// One broker: its log directories and its configuration.
+// The page of one broker, with its log directories and its configuration.
 
 import { h } from '../../core/dom.js';
 import { bytes, count, sum, UNKNOWN } from '../../core/format.js';

@@ -2,10 +2,11 @@
 
 import { token } from '../../core/theme.js';
 
-/** Smaller tiles are plain squares. */
+/** The size in pixels below which a tile is drawn as a plain square.
 const SHAPE_SIZE_MIN = 7;
 
-/** Each state differs from the others in shape or brightness, and not only in hue. The colours name tokens. */
+/** The style of each replica state. The states differ in shape or brightness, not only in hue. Each colour is a name
+/** from tokens.css. */
 export const REPLICA_STYLES = {
   leader: { label: 'Leader', fill: 'accent-fill', ink: 'on-fill' },
   elected: { label: 'New leader', fill: 'elected', ink: 'on-fill', isRound: true },
@@ -53,7 +54,7 @@ function prepare(canvas, width, height) {
   return Object.assign(context, { textBaseline: 'middle', lineWidth: 1.4, lineCap: 'round', lineJoin: 'round' });
 }
 
-/** The label has a background, because the paths of moving leaders pass below it. */
+/** Draws a topic name. The label has a background, because the paths of moving leaders pass below it. */
 function drawLabel(context, { text, y, width }, height) {
   let shown = text;
   // Related topics often share a prefix, so a long name loses its middle.

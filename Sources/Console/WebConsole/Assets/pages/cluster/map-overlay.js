@@ -1,11 +1,11 @@
-// What appears above the partition map: the paths of moving leaders, and the partition under the cursor.
+// The overlay of the partition map, which shows leader moves and the partition under the cursor.
 
 import { h } from '../../core/dom.js';
 import { count } from '../../core/format.js';
 import { properties } from '../../ui/layout.js';
 import { replicaList } from '../topics/replicas.js';
 
-/** More paths than this hide the map. The others are left out evenly. */
+/** The maximum number of paths to draw. More paths would hide the map, so an even sample is drawn.
 const PATHS_MAX = 36;
 
 /** Returns the centre of a replica's tile relative to the map, or undefined if the map does not show the replica. */
@@ -15,7 +15,8 @@ function centre({ layouts, canvases }, brokerID, name) {
   return tile && { x: canvas.offsetLeft + tile.x + layout.size / 2, y: canvas.offsetTop + tile.y + layout.size / 2 };
 }
 
-/** `map` holds the `layouts` and the `canvases` by broker ID. CSS animates each path once, when it appears. */
+/** Returns the paths of the leader moves. `map` holds the `layouts` and the `canvases` by broker ID. CSS animates each
+/** path once, when the path appears.
 export function movePaths(map, moves) {
   const shown = new Set([...map.layouts.values()].flatMap(({ tiles }) => tiles.map((tile) => tile.partition.name)));
   const visible = [...moves].filter(([name]) => shown.has(name));

@@ -17,7 +17,8 @@ import { isUnavailable, replicaState } from './model.js';
 
 const NAVIGATION_KEYS = ['ArrowLeft', 'ArrowRight', 'ArrowUp', 'ArrowDown', 'Home', 'End'];
 
-/** `cursor` is the `{ brokerID, name }` of the replica that the pointer or the arrow keys have selected. */
+/** Creates the state of the map. `cursor` is the `{ brokerID, name }` of the replica that the pointer or the arrow keys
+/** have selected. */
 function createState() {
   const state = { width: 0, canvases: new Map(), cursor: null };
   // All cards have the same width. The redraw changes their height, which must not happen inside the callback.
@@ -31,7 +32,7 @@ function createState() {
   return state;
 }
 
-/** `lags` holds the replicas outside the ISR, from `GET /api/catch-up`. */
+/** Returns the partition map. `lags` holds the replicas outside the ISR, from `GET /api/catch-up`. */
 export function partitionMap(cluster, lags) {
   const state = retain('partition map', createState);
   const [filter, showsInternal] = [param('topic'), param('internal') === 'true'];
@@ -121,7 +122,8 @@ function tiles(state, cluster, broker, layouts) {
     class: state.cursor?.brokerID === broker.id && 'has-selection',
     'aria-label': `Replicas on broker ${broker.id}. The arrow keys select a partition, and Enter opens its topic.`,
     mounted: (canvas) => {
-      // The state outlives the canvas when the URL changes between the two addresses of the overview.
+      // The overview has two URLs. Switching between them creates a new canvas but keeps this state, so the map must be
+      // drawn again.
       drawing.isDone = false;
       state.canvases.set(broker.id, canvas);
       state.observer.observe(canvas);

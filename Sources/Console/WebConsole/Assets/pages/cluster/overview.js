@@ -64,7 +64,8 @@ function healthBadge({ data: cluster, error }) {
 function summary(cluster) {
   const { brokers, totals, controllerId, quorum, history } = cluster;
   const up = brokers.filter((broker) => broker.state === 'up').length;
-  // A count of zero is a claim of health, which needs current metadata and a response from every running broker.
+  // A count of zero implies that the cluster is healthy, so it is shown only with current metadata and a response from
+  // every running broker.
   const isConfirmed = !isOutOfDate() && !brokers.some((broker) => broker.state === 'unreachable');
   const problemCount = (value) => (value > 0 || isConfirmed ? count(value) : 'Unknown');
   const latest = (name) => history[name].at(-1);

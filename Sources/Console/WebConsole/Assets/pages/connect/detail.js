@@ -1,4 +1,4 @@
-// One connector: its tasks, failures and configuration.
+// The page of one connector, with its tasks, failures and configuration.
 
 import { post } from '../../core/api.js';
 import { h } from '../../core/dom.js';

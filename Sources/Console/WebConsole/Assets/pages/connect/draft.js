@@ -38,7 +38,7 @@ export class Draft {
       ?.map(({ message }) => message)
       .join(' ');
 
-  /** An empty value removes the setting. */
+  /** Sets a setting. An empty value removes the setting.
   set(name, value) {
     if (value === '') this.values.delete(name);
     else this.values.set(name, value);
@@ -51,7 +51,8 @@ export class Draft {
     for (const name of this.errors.keys()) this.used.add(name);
   }
 
-  /** Switches between the views. Invalid JSON keeps its view, so that the text is not lost. */
+  /** Switches between the form and the JSON view. While the JSON is invalid, the view does not change, so that the text
+  /** is not lost.
   showJSON(isJSON) {
     if (this.syntaxError) return;
     this.json = isJSON ? JSON.stringify(Object.fromEntries(this.values), null, 2) : null;
@@ -68,7 +69,7 @@ export class Draft {
     }
   }
 
-  /** The body of `POST /api/connectors/validate`. `config` holds the changed settings. A removed one is null. */
+  /** The body of `POST /api/connectors/validate`. `config` holds the changed settings. A removed setting is null. */
   request() {
     const changed = [...new Set([...this.original.keys(), ...this.values.keys()])].filter(
       (name) => this.values.get(name) !== this.original.get(name),
@@ -87,7 +88,7 @@ export class Draft {
 const isObject = (value) => value !== null && typeof value === 'object' && !Array.isArray(value);
 
 function parseSettings(text) {
-  // A number keeps the digits of its source, because JavaScript rounds large ones.
+  // Numbers are kept as their source text, because JavaScript rounds large numbers.
   const parsed = JSON.parse(text, (_, value, context) => (typeof value === 'number' && context?.source) || value);
   if (!isObject(parsed)) throw new Error('The configuration must be a JSON object.');
   const settings = isObject(parsed.config) ? { name: parsed.name ?? null, ...parsed.config } : parsed;

@@ -16,7 +16,7 @@ const IDENTITY = ['connector.class', 'name'];
 
 export const shortClassName = (name) => name?.split('.').at(-1) ?? UNKNOWN;
 
-/** `connector` is the response of `GET /api/connector`, or absent for a new connector. */
+/** Opens the editor. `connector` is the response of `GET /api/connector`, or absent for a new connector. */
 export function openConnectorEditor(cluster, connector) {
   openSettings(new Draft(cluster, connector));
 }
@@ -92,7 +92,7 @@ function formView(draft) {
   ];
 }
 
-/** The attributes that connect a control to a setting. */
+/** Returns the attributes that bind a form control to a setting of the draft.
 function bound(draft, name) {
   const change = (event) => draft.set(name, event.target.value);
   return { value: draft.values.get(name) ?? '', error: draft.error(name), oninput: change, onchange: change };
@@ -133,7 +133,8 @@ function identityFields(draft) {
   ];
 }
 
-/** Plug-ins rarely mark their credentials as important, but most connectors need them. */
+/** Returns true for a setting that the form shows by default. Plug-ins rarely mark their credentials as important, but
+/** most connectors need them. */
 function isMain({ name, isRequired, importance, type }) {
   return isRequired || importance === 'HIGH' || type === 'PASSWORD' || /\.(user|username|key\.id)$/.test(name);
 }

@@ -1,4 +1,4 @@
-// One group: lag and its history, members, rebalances and, for a streams group, the topology.
+// The page of one group, with its lag history, members and rebalances, and the topology of a streams group.
 
 import { post } from '../../core/api.js';
 import { h } from '../../core/dom.js';

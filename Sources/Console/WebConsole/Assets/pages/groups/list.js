@@ -55,7 +55,8 @@ export function lagColumns(rows) {
   ];
 }
 
-/** `linkQuery` selects the tab that a group's link opens. The other options are those of `table`. */
+/** Returns a table of groups. `linkQuery` selects the tab that a group's link opens. The other options are passed to
+/** `table`. */
 export function groupTable(rows, { linkQuery, ...options }) {
   return table({
     label: 'groups',

@@ -29,7 +29,7 @@ function buildGraph(application, { subtopologies, members }) {
   const nodes = new Map();
   const edges = [];
   const topic = (name, kind) => {
-    // Internal topics start with the application's ID, which adds nothing here.
+    // The names of internal topics start with the application ID. The label omits this prefix.
     const label = kind !== 'Source' && name.startsWith(`${application}-`) ? name.slice(application.length + 1) : name;
     if (!nodes.has(name)) nodes.set(name, { topic: name, label, note: `${kind} topic`, rank: 0 });
     return nodes.get(name);
@@ -41,7 +41,7 @@ function buildGraph(application, { subtopologies, members }) {
       (row) => row.partitions.length,
     );
     const node = { label: `Subtopology ${id}`, note: plural(tasks, 'active task'), rank: 0 };
-    // A topic's name cannot contain a space.
+    // A subtopology's label contains a space, so it cannot collide with a topic name.
     nodes.set(node.label, node);
     edges.push(
       ...sources.map((name) => [topic(name, 'Source'), node]),

@@ -5,10 +5,10 @@ import { h } from '../../core/dom.js';
 import { openForm } from '../../ui/dialog.js';
 import { fieldRow, numberField, selectField } from '../../ui/fields.js';
 
-/** The browser reads the file after `click` has returned. */
+/** How long the download URL stays valid. The browser reads the file only after `click` has returned.
 const FILE_LIFETIME_MS = 60_000;
 
-/** `query` holds the start and the search terms of the Records tab. */
+/** Opens the export dialog. `query` holds the start and the search terms of the Records tab. */
 export function openExport(query) {
   const isNewest = query.from === 'newest';
   openForm({

@@ -3,7 +3,7 @@
 import { get } from '../../core/api.js';
 import { redraw } from '../../core/view.js';
 
-/** The page drops the earliest records beyond these counts. */
+/** The maximum numbers of records on the page. Beyond these limits, the earliest records are dropped.
 const RETAINED_MAX = 500;
 const RETAINED_WHILE_FOLLOWING = 100;
 /** A search pauses after this many requests, and the user decides whether it continues. */
@@ -23,7 +23,7 @@ export class RecordReader {
   records = [];
   warnings = [];
   error = null;
-  /** `reading`, `following` or `idle`. */
+  /** The reader's activity: `reading`, `following` or `idle`.
   activity = 'idle';
   scanned = 0;
   scannedBytes = 0;
@@ -105,7 +105,7 @@ export class RecordReader {
     const first = all.length - (this.activity === 'following' ? RETAINED_WHILE_FOLLOWING : RETAINED_MAX);
     // A record that the user has opened stays on the page.
     this.records = all.filter((record, index) => index >= first || record.isOpen);
-    // A link to a record shows its details.
+    // A link to a specific record opens that record's details.
     if (this.#cursor === null && this.query.from === 'offset' && this.query.partition && records.length > 0) {
       records[0].isOpen = true;
     }

@@ -46,7 +46,7 @@ export function recordTable(topic, records) {
 }
 
 function summaryRow(record) {
-  // A click anywhere in the row toggles it, unless the click ends a text selection.
+  // A click anywhere in the row opens or closes the record, unless the click ends a text selection.
   const onclick = (event) => {
     if (event.target.closest('button') || getSelection().isCollapsed) record.isOpen = !record.isOpen;
   };

@@ -1,4 +1,4 @@
-// One subject: its versions, each shown as the changes from another version or as the whole schema.
+// The page of one subject. Each version is shown in full or as a diff against another version.
 
 import { h } from '../../core/dom.js';
 import { words } from '../../core/format.js';
@@ -16,7 +16,7 @@ const LINE_CLASSES = { '+': 'added', '-': 'removed' };
 
 export default function subjectPage(subject) {
   const resource = poll('schema', { subject, version: param('version'), against: param('against') }, 10);
-  // The previous version stays visible while the next one loads, so the controls keep the focus.
+  // The previous version stays visible while the next version loads, so the controls keep the focus.
   const shown = retain(`shown schema ${subject}`, () => ({}));
   shown.schema = resource.error ? resource.data : (resource.data ?? shown.schema);
   const { schema } = shown;

@@ -1,4 +1,4 @@
-// One topic: partitions, records, consumer groups, configuration and events.
+// The page of one topic, with its partitions, records, consumer groups, configuration and events.
 
 import { h } from '../../core/dom.js';
 import { byteRate, bytes, count, rate } from '../../core/format.js';
