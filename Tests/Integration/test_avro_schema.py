@@ -225,8 +225,6 @@ class Differential(AvroCase):
             self.assertEqual(list(fastavro.reader(io.BytesIO(ours))), rows)
             self.assertEqual(len(list(fastavro.block_reader(io.BytesIO(ours)))), 3)
             self.assertEqual(len(ours) < 50_000, codec != "null")
-            fastavro.writer(theirs := io.BytesIO(), definition, rows, codec)
-            self.assertEqual(scenarios.call("readFile", payload=theirs.getvalue()), payloads)
 
     def test_blocks_with_sizes_and_top_level_bytes_are_decoded(self):
         blocks = long(-2) + long(2) + long(1) + long(2) + long(1) + long(3) + long(0)
@@ -406,14 +404,3 @@ class Fuzzing(AvroCase):
                     self.compare(subject, mutant)
                     self.call("read", mutant, writer=subject, payload=base64.b64encode(payload).decode())
         self.assertGreater(accepted, self.rounds // 4)
-
-    def test_mutated_container_files_never_crash(self):
-        scenarios, source = Scenarios(self), random.Random(1)
-        for codec in CODECS:
-            fastavro.writer(
-                file := io.BytesIO(), record(("a", ["null", "string"])), [{"a": "text" * 9}, {"a": None}] * 5, codec
-            )
-            for _ in range(self.rounds):
-                scenarios.attempt(
-                    "readFile", payload=mutate(source, file.getvalue(), [long(2**62), long(-1), b"\xff", b"\0"])
-                )

@@ -32,7 +32,7 @@ struct RegistrySerde: Sendable {
                     for: local, topic: context.topic, isKey: context.isKey)
                 do {
                     return writer.prefix + (try serialize(value, writer))
-                } catch let error where error is PayloadError || error is MappingError {
+                } catch let error as PayloadError {
                     throw SerializationError(
                         "The value does not match the schema \(writer.id). \(error)")
                 }
@@ -44,7 +44,7 @@ struct RegistrySerde: Sendable {
                     schemaHeader: context.headers.last { $0.key == name }?.value)
                 do {
                     return try deserialize(record, try local.map(registry.schema(for:)))
-                } catch let error where error is PayloadError || error is MappingError {
+                } catch let error as PayloadError {
                     throw SerializationError(
                         "The data with the schema \(record.identifier.text) cannot be read. \(error)"
                     )
@@ -53,8 +53,8 @@ struct RegistrySerde: Sendable {
     }
 
     /// Returns the error for a schema whose format differs from this serde's format.
-    func wrongType(_ schema: AnySchema) -> MappingError {
-        MappingError(
+    func wrongType(_ schema: AnySchema) -> PayloadError {
+        PayloadError(
             "The schema has the type \(schema.type.rawValue), but the serde is for \(type.rawValue)."
         )
     }

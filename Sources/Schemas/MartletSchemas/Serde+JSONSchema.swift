@@ -16,6 +16,8 @@ extension Serde where Value: Codable & SendableMetatype {
     ///   - references: The registered schemas to which `schema` refers with `$ref`.
     ///   - validates: Whether the serde validates each value that it writes against the schema that it writes with, and
     ///     each value that it reads against `schema`, or against the record's schema if `schema` is nil.
+    ///   - registry: The client with which the serde registers and fetches schemas.
+    ///   - settings: The rules that select the subject and the schema ID of a written record.
     public static func jsonSchema(
         schema: String?, references: [SchemaReference] = [], validates: Bool = true,
         registry: SchemaRegistryClient,

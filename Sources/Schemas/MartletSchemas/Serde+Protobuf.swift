@@ -16,6 +16,8 @@ extension Serde where Value: Codable & SendableMetatype {
     ///     record as written.
     ///   - message: The full name of the message that the serde writes. The default is the file's first message.
     ///   - references: The registered schemas that `schema` imports, except for Google's and Confluent's own files.
+    ///   - registry: The client with which the serde registers and fetches schemas.
+    ///   - settings: The rules that select the subject and the schema ID of a written record.
     public static func protobuf(
         schema: String?, message: String? = nil, references: [SchemaReference] = [],
         registry: SchemaRegistryClient,
@@ -49,9 +51,9 @@ extension Serde where Value: Codable & SendableMetatype {
 
 extension ProtobufSchema {
     /// Returns the message with a full name, or the first message if `name` is nil.
-    fileprivate func message(named name: String?) throws(MappingError) -> ProtobufMessage {
+    fileprivate func message(named name: String?) throws(PayloadError) -> ProtobufMessage {
         guard let message = name.map(types.message(named:)) ?? messages.first else {
-            throw MappingError("The schema declares no message\(name.map { " " + $0 } ?? "").")
+            throw PayloadError("The schema declares no message\(name.map { " " + $0 } ?? "").")
         }
         return message
     }

@@ -66,6 +66,7 @@ public struct RegisteredSchema: Hashable, Sendable {
     public let subject: String
     /// The version number. The first version of a subject is 1.
     public let version: Int32
+    /// The schema ID, which serializers write in front of each payload.
     public let id: Int32
     /// The GUID in the text form of a UUID, if the registry provides one.
     public let guid: String?

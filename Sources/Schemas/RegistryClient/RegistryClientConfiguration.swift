@@ -10,6 +10,7 @@ public struct RegistryClientConfiguration: Sendable {
     public var urls: [String]
     /// The value of the `Authorization` header.
     public var authorization: String?
+    /// The TLS settings for `https` URLs.
     public var tls = TLSSettings()
     /// The timeout for the TCP and TLS handshakes.
     public var connectTimeout = Duration.seconds(10)
@@ -19,6 +20,7 @@ public struct RegistryClientConfiguration: Sendable {
     public var retriesMax = 3
     /// The backoff before the first retry. The backoff doubles for each further retry.
     public var retryBackoff = Duration.seconds(1)
+    /// The upper limit of the backoff between retries.
     public var retryBackoffMax = Duration.seconds(20)
     /// The maximum number of entries in each cache.
     public var cacheCapacity = 1_000

@@ -1,5 +1,6 @@
 /// An error from a schema registry request, or from using the schema that the registry returned.
 public struct RegistryClientError: Error, Hashable, Sendable, CustomStringConvertible {
+    /// The class of the failure.
     public enum Kind: Hashable, Sendable {
         /// The registry rejected the request. The first three digits of `code` are the HTTP status.
         case rejected(code: Int)

@@ -6,7 +6,8 @@ public import TextFormats
 /// A client of the REST API of Confluent's Schema Registry, which Martlet's registry also implements.
 ///
 /// The client is thread-safe. Every method blocks the calling thread until the registry has responded or all retries
-/// have failed, unless the result is cached.
+/// have failed, unless the result is cached. The methods throw `RegistryClientError`: `rejected` if the registry
+/// responds with an error, `unavailable` if no instance responds, and `invalidSchema` if a schema cannot be parsed.
 public final class SchemaRegistryClient: Sendable {
     /// A function that performs one HTTP request and blocks until it is complete.
     public typealias Transport =
@@ -118,7 +119,7 @@ public final class SchemaRegistryClient: Sendable {
         guard let isCompatible = response["is_compatible"]?.bool else {
             throw .missing("is_compatible")
         }
-        return (isCompatible, response["messages"]?.strings ?? [])
+        return (isCompatible, response["messages"]?.array?.compactMap(\.string) ?? [])
     }
 
     /// Returns the compatibility level that applies to a subject, or the global level if `subject` is nil.
@@ -192,22 +193,15 @@ public final class SchemaRegistryClient: Sendable {
         return schema
     }
 
-    /// Fetches the direct and indirect references of a schema, in dependency order.
-    private func references(
-        of definition: SchemaDefinition, subject: String? = nil
-    ) throws(RegistryClientError) -> [ResolvedReference] {
-        var resolver = ReferenceResolver { subject, number throws(RegistryClientError) in
-            try self.version(number, of: subject, includingDeleted: number != -1).definition
-        }
-        try resolver.resolve(definition.references, of: subject)
-        return resolver.resolved
-    }
-
     /// Returns the parsed schema, and the total size of its text and the texts of its references.
     private func load(
         _ definition: SchemaDefinition, subject: String?, isNew: Bool
     ) throws(RegistryClientError) -> (schema: AnySchema, bytes: Int) {
-        let references = try references(of: definition, subject: subject)
+        var resolver = ReferenceResolver { subject, number throws(RegistryClientError) in
+            try self.version(number, of: subject, includingDeleted: number != -1).definition
+        }
+        try resolver.resolve(definition.references, of: subject)
+        let references = resolver.resolved
         do {
             let schema = try AnySchema(
                 definition.type, parsing: definition.text, references: references, isNew: isNew)
@@ -216,21 +210,6 @@ public final class SchemaRegistryClient: Sendable {
             )
         } catch {
             throw RegistryClientError(.invalidSchema, error.description)
-        }
-    }
-}
-
-extension JSONValue {
-    fileprivate var strings: [String]? { array?.compactMap(\.string) }
-}
-
-extension SchemaIdentifier {
-    /// The ID in decimal, or the GUID in the text form of a UUID.
-    public var text: String {
-        switch self {
-        case .id(let id): return "\(id)"
-        case .guid(let bytes):
-            return Self.uuidText(bytes)
         }
     }
 }

@@ -4,7 +4,6 @@
 //
 //     resolve     schema, writer, payload                          -> payload
 //     writeFile   schema, codec, payloads                          -> payload (a container file)
-//     readFile    payload (a container file)                       -> payloads
 //     serialize   serde, topic, value (JSON of the serde's model)  -> payload
 //     deserialize serde, topic, payload, header                    -> value
 //     convert     from, to, topic, payload, header                 -> payload
@@ -77,13 +76,6 @@ final class Server {
     private func respondForAvro(to request: JSONValue, payload: [UInt8]) throws -> (
         String, JSONValue
     ) {
-        if request.text("operation") == "readFile" {
-            var (reader, payloads) = (try AvroContainerReader(payload), [JSONValue]())
-            while let block = try reader.nextBlock() {
-                payloads += try block.map { JSONValue(bytes: try reader.schema.payload(for: $0)) }
-            }
-            return ("payloads", .array(payloads))
-        }
         let schema = try AvroSchema(parsing: request.text("schema"))
         if let codec = AvroCodec(rawValue: request.text("codec")) {
             var writer = try AvroContainerWriter(

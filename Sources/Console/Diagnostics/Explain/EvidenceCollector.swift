@@ -100,12 +100,7 @@ final class EvidenceCollector: Sendable {
     private func snapshot(of topics: [TopicDescription]) async throws(ClientError)
         -> (ClusterSnapshot, throttled: Set<Identifier>)
     {
-        let cluster: ClusterDescription
-        do {
-            cluster = try await admin.describeCluster(includingFenced: true)
-        } catch .unsupportedVersion {
-            cluster = try await admin.describeCluster()
-        }
+        let cluster = try await admin.describeClusterWithFencedBrokers()
         var snapshot = ClusterSnapshot(cluster: cluster, now: await admin.wallTime())
         let partitions = topics.flatMap(\.partitions)
         let hosts = Set(partitions.flatMap(\.replicas))

@@ -101,7 +101,7 @@ extension Duration {
 }
 
 /// Returns a number with a noun in the singular or plural, such as `1 record`.
-func counted(_ count: some BinaryInteger, _ noun: String) -> String {
+package func counted(_ count: some BinaryInteger, _ noun: String) -> String {
     "\(count) \(noun)\(count == 1 ? "" : "s")"
 }
 

@@ -1,7 +1,6 @@
 internal import ClientRuntime
 internal import Model
 
-/// The checks of a group's rebalances and lag.
 extension ExplanationChecks {
     /// The age up to which a rebalance counts as recent, and the number of recent rebalances that causes a warning.
     private static let recentRebalances = (age: Duration.minutes(10), limit: 5)

@@ -42,7 +42,7 @@ extension ClusterChecks {
 
     private static func quorumDisagreement(_ views: [ServerView]) -> [HealthFinding] {
         let quorums = views.compactMap { view -> (address: ServerAddress, summary: String)? in
-            guard let quorum = view.quorum, !quorum.leaderID.isNone else { return nil }
+            guard let quorum = view.quorum, quorum.leaderID != .none else { return nil }
             let summary =
                 "leader \(quorum.leaderID.rawValue), epoch \(quorum.leaderEpoch.rawValue), "
                 + "voters \(list(Set(quorum.voters.map(\.id))))"

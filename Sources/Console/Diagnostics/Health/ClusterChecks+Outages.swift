@@ -108,7 +108,7 @@ extension ClusterSnapshot {
         switch quorum {
         case .failure(let error): error.indicatesNoController
         case .success(let quorum):
-            quorum.leaderID.isNone || quorum.absentVoters.count * 2 >= max(quorum.voters.count, 1)
+            quorum.leaderID == .none || quorum.absentVoters.count * 2 >= max(quorum.voters.count, 1)
         }
     }
 }

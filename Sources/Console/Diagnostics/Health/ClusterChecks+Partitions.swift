@@ -6,9 +6,10 @@ extension ClusterChecks {
     /// The maximum number of partitions that a health finding lists by name. Further partitions are only counted.
     private static let maxNamesPerFinding = 5
 
-    static func names(_ partitions: [TopicPartition]) -> String {
-        let named = partitions.prefix(maxNamesPerFinding).map(\.description).joined(separator: ", ")
-        let rest = partitions.count - maxNamesPerFinding
+    /// Lists the first partitions or topics by name, followed by the number of the others.
+    static func names(_ items: [some CustomStringConvertible]) -> String {
+        let named = items.prefix(maxNamesPerFinding).map(\.description).joined(separator: ", ")
+        let rest = items.count - maxNamesPerFinding
         return rest > 0 ? "\(named) and \(rest) more" : named
     }
 
@@ -22,12 +23,6 @@ extension ClusterChecks {
     ) -> String {
         partitions.count == 1
             ? "1 partition \(singular)" : "\(partitions.count) partitions \(plural)"
-    }
-
-    private static func topicPartition(
-        _ topic: ClusterSnapshot.Topic, _ partition: PartitionDescription
-    ) -> TopicPartition {
-        TopicPartition(topic.description.name, partition.partition)
     }
 
     // MARK: Leaderless
@@ -72,6 +67,7 @@ extension ClusterChecks {
         var causes: [LeaderlessCause: [TopicPartition]] = [:]
         var comparisons: [[BrokerID]: [TopicPartition]] = [:]
         for (topic, partition) in snapshot.partitions where partition.leader == .none {
+            let id = TopicPartition(topic.description.name, partition.partition)
             let able = Set(partition.inSyncReplicas).union(partition.eligibleLeaders ?? [])
             let candidates = able.isEmpty ? partition.lastKnownEligibleLeaders ?? [] : Array(able)
             let awaited = candidates.filter { !serving.contains($0) }.sorted()
@@ -80,12 +76,12 @@ extension ClusterChecks {
                 serving.contains($0) && !partition.offlineReplicas.contains($0)
             }
             if hasRunningCandidate, !absent.isEmpty {
-                comparisons[absent, default: []].append(topicPartition(topic, partition))
+                comparisons[absent, default: []].append(id)
                 continue
             }
             let cause = LeaderlessCause(
                 awaited: awaited, hasOtherReplica: partition.replicas.count > max(1, awaited.count))
-            causes[cause, default: []].append(topicPartition(topic, partition))
+            causes[cause, default: []].append(id)
         }
         let waiting = comparisons.sorted { $0.key.lexicographicallyPrecedes($1.key) }
             .map { logComparisonFinding($0.value, awaiting: $0.key) }
@@ -151,8 +147,9 @@ extension ClusterChecks {
         var missing: Set<BrokerID> = []
         var awaitingCopy: [TopicPartition] = []
         for (topic, partition) in snapshot.partitions where partition.leader != .none {
+            let id = TopicPartition(topic.description.name, partition.partition)
             let inSync = Set(partition.inSyncReplicas)
-            let addingReplicas = snapshot.addingReplicas[topicPartition(topic, partition)] ?? []
+            let addingReplicas = snapshot.addingReplicas[id] ?? []
             for replica in partition.replicas where !inSync.contains(replica) {
                 let isOffline = partition.offlineReplicas.contains(replica)
                 let cause: OutOfSyncReason =
@@ -164,16 +161,16 @@ extension ClusterChecks {
                     } ?? .unregistered(replica)
                 // A replica that a reassignment is adding is expected to lag.
                 if case .behind = cause, addingReplicas.contains(replica) { continue }
-                causes[cause, default: []].append(topicPartition(topic, partition))
+                causes[cause, default: []].append(id)
             }
             let needed = min(topic.minInSync ?? 1, partition.replicas.count)
             guard inSync.count < needed else { continue }
             // An added replica raises the effective minimum of a partition that has fewer replicas than that minimum.
             let absent = Set(partition.replicas).subtracting(inSync)
             if absent.allSatisfy({ addingReplicas.contains($0) && known[$0]?.isFenced == false }) {
-                awaitingCopy.append(topicPartition(topic, partition))
+                awaitingCopy.append(id)
             } else {
-                belowMinimum.append(topicPartition(topic, partition))
+                belowMinimum.append(id)
                 missing.formUnion(absent)
             }
         }
@@ -280,14 +277,11 @@ extension ClusterChecks {
         _ verb: (singular: String, plural: String), _ what: String, _ remedy: String
     ) -> [HealthFinding] {
         guard !topics.isEmpty else { return [] }
-        let named = topics.prefix(maxNamesPerFinding).joined(separator: ", ")
-        let rest = topics.count - maxNamesPerFinding
         let subject =
             topics.count == 1 ? "1 topic \(verb.singular)" : "\(topics.count) topics \(verb.plural)"
         return [
             HealthFinding(
-                severity, check, "\(subject) \(what)",
-                evidence: rest > 0 ? "\(named) and \(rest) more" : named, remedy: remedy)
+                severity, check, "\(subject) \(what)", evidence: names(topics), remedy: remedy)
         ]
     }
 
@@ -371,7 +365,6 @@ extension ClusterChecks {
 }
 
 extension ClusterSnapshot.BrokerLogDirectories {
-    /// True if any of the broker's log directories is offline.
     var hasFailures: Bool {
         guard case .success(let directories) = result else { return false }
         return directories.contains { $0.error != .none }

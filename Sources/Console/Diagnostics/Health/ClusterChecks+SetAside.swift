@@ -15,21 +15,9 @@ package struct BrokerSetAsideRecords: Sendable {
     package static func fetch(from brokers: [BrokerID], using admin: Admin) async
         -> [BrokerSetAsideRecords]
     {
-        await withTaskGroup(of: BrokerSetAsideRecords.self) { group in
-            for broker in brokers {
-                group.addTask {
-                    do throws(ClientError) {
-                        let summaries = try await admin.describeSetAsideRecords(of: broker)
-                        return BrokerSetAsideRecords(broker: broker, result: .success(summaries))
-                    } catch {
-                        return BrokerSetAsideRecords(broker: broker, result: .failure(error))
-                    }
-                }
-            }
-            var responses: [BrokerSetAsideRecords] = []
-            for await response in group { responses.append(response) }
-            return responses.sorted { $0.broker < $1.broker }
-        }
+        await concurrently(brokers.sorted()) { broker throws(ClientError) in
+            try await admin.describeSetAsideRecords(of: broker)
+        }.map { BrokerSetAsideRecords(broker: $0, result: $1) }
     }
 }
 

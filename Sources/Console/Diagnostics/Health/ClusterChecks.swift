@@ -201,7 +201,3 @@ package enum ClusterChecks {
         return findings
     }
 }
-
-extension BrokerID {
-    var isNone: Bool { self == .none }
-}

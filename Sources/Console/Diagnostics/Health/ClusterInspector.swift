@@ -9,7 +9,6 @@ package struct ClusterInspector: Sendable {
     let client: ClientConfiguration
     let runtime: ClientRuntime
 
-    /// The timeout for probing one broker.
     private static let responseTimeout = Duration.seconds(5)
     /// The timeout of one admin operation. An unhealthy cluster may respond late or not at all.
     package static let operationTimeout = Duration.seconds(10)
@@ -27,12 +26,15 @@ package struct ClusterInspector: Sendable {
         let unchecked = snapshot.unfencedBrokers.filter {
             [.reachable, .notProbed].contains(snapshot.reachability[$0.id])
         }
-        snapshot.reachability.merge(await reachability(unchecked, of: snapshot.cluster.clusterID)) {
-            $1
+        let probes = await concurrently(unchecked) { node throws(ClientError) in
+            await reachability(node, of: probed.cluster.clusterID)
         }
+        for (node, result) in probes { snapshot.reachability[node.id] = result.value }
         for node in snapshot.unfencedBrokers where snapshot.reachability[node.id] == .reachable {
-            snapshot.directories.append(
-                .init(broker: node.id, result: await directories(of: node.id)))
+            let directories = await Result { () async throws(ClientError) in
+                try await admin.describeLogDirectories(of: node.id, topics: [])
+            }
+            snapshot.directories.append(.init(broker: node.id, result: directories))
             snapshot.replicationConfigs.append(
                 .init(broker: node.id, settings: await replicationConfigs(of: node.id)))
         }
@@ -48,51 +50,7 @@ package struct ClusterInspector: Sendable {
         return snapshot
     }
 
-    private func result<R>(
-        _ body: () async throws(ClientError) -> R
-    ) async -> Result<R, ClientError> {
-        do { return .success(try await body()) } catch { return .failure(error) }
-    }
-
-    /// Runs one operation on a temporary admin client, and closes the client afterwards.
-    private static func withTemporaryAdmin<R: Sendable>(
-        _ client: ClientConfiguration, _ runtime: ClientRuntime,
-        _ operation: (Admin) async throws(ClientError) -> R
-    ) async throws(ClientError) -> R {
-        let admin = Admin(client, runtime: runtime)
-        do {
-            let response = try await operation(admin)
-            await admin.close()
-            return response
-        } catch {
-            await admin.close()
-            throw error
-        }
-    }
-
-    private func directories(
-        of broker: BrokerID
-    ) async -> Result<[LogDirectoryDescription], ClientError> {
-        await result { () async throws(ClientError) in
-            try await admin.describeLogDirectories(of: broker, topics: [])
-        }
-    }
-
     // MARK: Brokers
-
-    /// Opens a new connection to each broker's advertised address and returns the reachability of each.
-    private func reachability(
-        _ nodes: [NodeDescription], of clusterID: String
-    ) async -> [BrokerID: ClusterSnapshot.Reachability] {
-        await withTaskGroup(of: (BrokerID, ClusterSnapshot.Reachability).self) { group in
-            for node in nodes {
-                group.addTask { (node.id, await reachability(node, of: clusterID)) }
-            }
-            var found: [BrokerID: ClusterSnapshot.Reachability] = [:]
-            for await (id, reachability) in group { found[id] = reachability }
-            return found
-        }
-    }
 
     private func reachability(
         _ node: NodeDescription, of clusterID: String
@@ -125,12 +83,10 @@ package struct ClusterInspector: Sendable {
         var replicationConfigs: [String: Int] = [:]
         let resource = ConfigResource(.broker, Identifier(node: broker))
         // Other broker versions may lack some of these configs. A config that is not returned is not checked.
-        guard
-            case .success(let described) = await result({ () async throws(ClientError) in
-                try await admin.describeConfigs([resource])
-            })
-        else { return [:] }
-        for entry in described.flatMap(\.entries)
+        let described = await Result { () async throws(ClientError) in
+            try await admin.describeConfigs([resource])
+        }
+        for entry in (described.value ?? []).flatMap(\.entries)
         where ClusterSnapshot.replicaSettings.contains(entry.name) {
             replicationConfigs[entry.name] = entry.value.flatMap { Int($0) }
         }
@@ -142,8 +98,8 @@ package struct ClusterInspector: Sendable {
     /// Returns the replicas that partition reassignments are adding. The result is empty if no controller is active; a
     /// separate health check reports that problem.
     private func addingReplicas() async -> [TopicPartition: Set<BrokerID>] {
-        let found = await result { () async throws(ClientError) in
-            try await Self.withTemporaryAdmin(client, runtime) { admin throws(ClientError) in
+        let found = await Result { () async throws(ClientError) in
+            try await withTemporaryAdmin(client, runtime) { admin throws(ClientError) in
                 try await admin.listReassignments()
             }
         }
@@ -175,7 +131,7 @@ package struct ClusterInspector: Sendable {
         let led = reachable.map { topic, partition in
             TopicPartition(topic.description.name, partition.partition)
         }
-        let found = await result { () async throws(ClientError) in
+        let found = await Result { () async throws(ClientError) in
             try await admin.listOffsets(led.map { ($0, .maxTimestamp) })
         }
         // Other checks report a broker that fails this request.

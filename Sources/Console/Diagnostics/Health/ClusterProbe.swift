@@ -209,13 +209,9 @@ package actor ClusterProbe {
     private func describeCluster(_ admin: Admin, at address: ServerAddress) async -> Response {
         let includesFenced = configuration.endpointType == .brokers
         let result = await send(over: admin, to: address) { admin throws(ClientError) in
-            do throws(ClientError) {
-                return try await admin.describeCluster(includingFenced: includesFenced)
-            } catch {
-                // Kafka lists fenced brokers only since 4.0 (KIP-1073).
-                guard case .unsupportedVersion = error else { throw error }
-                return try await admin.describeCluster()
-            }
+            includesFenced
+                ? try await admin.describeClusterWithFencedBrokers()
+                : try await admin.describeCluster()
         }
         return .cluster(address, result)
     }

@@ -35,10 +35,6 @@ package struct ClusterSnapshot: Sendable {
         package let broker: BrokerID
         package let result: Result<[LogDirectoryDescription], ClientError>
 
-        package init(broker: BrokerID, result: Result<[LogDirectoryDescription], ClientError>) {
-            self.broker = broker
-            self.result = result
-        }
     }
 
     /// One broker's replication configs, such as replication factors. Their valid range depends on the number of
@@ -47,10 +43,6 @@ package struct ClusterSnapshot: Sendable {
         package let broker: BrokerID
         package let settings: [String: Int]
 
-        package init(broker: BrokerID, settings: [String: Int]) {
-            self.broker = broker
-            self.settings = settings
-        }
     }
 
     package var cluster: ClusterDescription

@@ -8,14 +8,8 @@ public struct HealthFinding: Hashable, Sendable {
         /// Part of the cluster or node is not working.
         case error
 
-        public static func < (a: Severity, b: Severity) -> Bool { a.rank < b.rank }
-
-        private var rank: Int {
-            switch self {
-            case .note: 0
-            case .warning: 1
-            case .error: 2
-            }
+        public static func < (a: Severity, b: Severity) -> Bool {
+            allCases.prefix { $0 != b }.contains(a)
         }
     }
 

@@ -3,7 +3,6 @@ internal import Model
 
 /// The responses of one round of a `ClusterProbe`, and their interpretation. This type performs no I/O.
 package struct ProbeRound: Sendable {
-    /// A server whose DescribeCluster request failed, with the error.
     package struct Failure: Hashable, Sendable {
         let address: ServerAddress
         let error: ClientError
@@ -49,7 +48,6 @@ package struct ProbeRound: Sendable {
         }
     }
 
-    /// The servers whose DescribeCluster request failed.
     var failures: [Failure] {
         addresses.compactMap { address in
             guard case .failure(let error)? = clusters[address] else { return nil }

@@ -48,13 +48,12 @@ final class Identity: Sendable {
     private static func findSetAsideRecords(_ view: ClusterView) async throws(ClientError)
         -> [HealthFinding]
     {
-        let brokers = try await view.topology.value().brokers.filter(\.isUp).map { BrokerID($0.id) }
-        // Requests to a failed broker would delay the user's other requests on a shared client.
-        var client = view.configuration
-        client.operationTimeout = .seconds(3)
-        let admin = Admin(client, runtime: view.runtime)
-        let responses = await BrokerSetAsideRecords.fetch(from: brokers, using: admin)
-        await admin.close()
+        let brokers = try await view.topology.value().upBrokers
+        let responses = try await withTemporaryAdmin(
+            view.configuration, view.runtime, timeout: .seconds(3)
+        ) {
+            await BrokerSetAsideRecords.fetch(from: brokers, using: $0)
+        }
         return ClusterChecks.setAsideFindings(responses)
     }
 

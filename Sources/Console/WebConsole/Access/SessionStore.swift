@@ -1,3 +1,4 @@
+internal import Diagnostics
 internal import ClientRuntime
 internal import HTTP
 internal import Model
@@ -114,16 +115,14 @@ actor SessionStore {
     /// Returns true if the cluster accepts the credentials. The check opens a new connection, because an existing
     /// connection stays open after a password change.
     private func isAccepted(_ client: ClientConfiguration) async throws(ClientError) -> Bool {
-        var limited = client
-        limited.operationTimeout = Self.loginTimeout
-        let admin = Admin(limited, runtime: runtime)
-        let result = await Result { () async throws(ClientError) in
-            try await admin.describeCluster()
+        do throws(ClientError) {
+            _ = try await withTemporaryAdmin(client, runtime, timeout: Self.loginTimeout) {
+                admin throws(ClientError) in try await admin.describeCluster()
+            }
+            return true
+        } catch .authenticationFailed {
+            return false
         }
-        await admin.close()
-        if case .failure(.authenticationFailed) = result { return false }
-        _ = try result.get()
-        return true
     }
 
     private func start(_ user: Identifier, _ client: ClientConfiguration, _ login: LoginRequest)

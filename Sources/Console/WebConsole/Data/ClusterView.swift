@@ -1,33 +1,33 @@
-package import ClientRuntime
-package import Model
+internal import ClientRuntime
+internal import Model
 
 /// One identity's connections to the cluster, and the data that was loaded through them.
 ///
 /// Nothing is shared between views, so the brokers' authorizer decides on every value that a user sees (decision 0122).
 /// A broker handles the requests of one connection in order, so slow and frequent requests use separate clients.
-package final class ClusterView: Sendable {
-    package let configuration: ClientConfiguration
-    package let runtime: ClientRuntime
+final class ClusterView: Sendable {
+    let configuration: ClientConfiguration
+    let runtime: ClientRuntime
     /// The client for the user's own operations.
-    package let admin: Admin
+    let admin: Admin
     /// The client for offsets and records. Brokers handle its requests without a controller.
-    package let reader: Admin
-    package let topology: Cached<Topology>
-    package let quorum: Cached<QuorumDescription>
-    package let groups: Cached<[ListedGroup]>
+    let reader: Admin
+    let topology: Cached<Topology>
+    let quorum: Cached<QuorumDescription>
+    let groups: Cached<[ListedGroup]>
     /// The `min.insync.replicas` of each under-replicated topic whose configuration the user may describe.
-    package let minInSync: Cached<[Identifier: Int]>
-    package let sampler: UsageSampler
+    let minInSync: Cached<[Identifier: Int]>
+    let sampler: UsageSampler
     /// The cluster changes that this view has detected by polling. A console that runs in a node reads the metadata log
     /// instead.
-    package let changes = ChangeDetector()
-    package let deletedTopics: DeletedTopics
+    let changes = ChangeDetector()
+    let deletedTopics: DeletedTopics
     private let clients: [Admin]
     private let monitor: BrokerMonitor
 
     /// Creates a view. `lastModified` returns the time of the latest metadata change on the node that serves the
     /// console, and is nil for a standalone console.
-    package init(
+    init(
         _ configuration: ClientConfiguration, runtime: ClientRuntime, recordLimits: RecordLimits,
         lastModified: (@Sendable () async -> Instant)?
     ) {
@@ -81,7 +81,7 @@ package final class ClusterView: Sendable {
     ///
     /// While the metadata is stale, no controller corrects it. The brokers that do not respond are then removed from
     /// the leaders and ISRs, so that no page shows their replicas as healthy.
-    package func observedTopology() async throws(ClientError) -> (
+    func observedTopology() async throws(ClientError) -> (
         topology: Topology, brokers: BrokerObservations
     ) {
         let topology = try await topology.value()
@@ -93,13 +93,13 @@ package final class ClusterView: Sendable {
     }
 
     /// Discards the cached topics and groups, after the user has changed them.
-    package func invalidate() async {
+    func invalidate() async {
         await topology.invalidate()
         await groups.invalidate()
     }
 
     /// Stops sampling and closes all connections.
-    package func close() async {
+    func close() async {
         await sampler.close()
         await monitor.close()
         for client in clients { await client.close() }

@@ -184,6 +184,11 @@ extension Call {
         ])
     }
 
+    /// Returns the findings about the records that the running brokers have set aside.
+    func setAsideRecords() async throws -> JSONValue {
+        object(["findings": try await identity.setAsideFindings.value().map(Self.json)])
+    }
+
     func explain() async throws -> JSONValue {
         guard
             let subject = Explanation.Subject(
@@ -194,15 +199,11 @@ extension Call {
                 "The kind must be topic, partition or group, and a partition's name must be TOPIC-NUMBER."
             )
         }
-        // Requests to a failed broker would delay the user's other requests on a shared client.
-        var client = view.configuration
-        client.operationTimeout = .seconds(5)
-        let admin = Admin(client, runtime: view.runtime)
-        let result = await Result { () async throws(ClientError) in
-            try await Explainer(admin: admin).explain(subject)
+        let explanation = try await withTemporaryAdmin(
+            view.configuration, view.runtime, timeout: .seconds(5)
+        ) {
+            admin throws(ClientError) in try await Explainer(admin: admin).explain(subject)
         }
-        await admin.close()
-        let explanation = try result.get()
         return object([
             "state": explanation.state.rawValue, "summary": explanation.summary,
             "findings": explanation.findings.map(Self.json),

@@ -119,32 +119,9 @@ extension Call {
     private func rebalances(of id: Identifier, type: String, at coordinator: BrokerID) async throws
         -> [JSONValue]
     {
-        let (asked, node) = ([GroupHistory.requestField], RequestDestination.node(coordinator))
-        let fields: [RawTaggedField]?
-        switch type {
-        case "Share":
-            var request = ShareGroupDescribeRequest()
-            (request.groupIDs, request.unknownTaggedFields) = ([id], asked)
-            fields = try await admin.send(request, to: node).message.groups.first?
-                .unknownTaggedFields
-        case "Streams":
-            var request = StreamsGroupDescribeRequest()
-            (request.groupIDs, request.unknownTaggedFields) = ([id], asked)
-            fields = try await admin.send(request, to: node).message.groups.first?
-                .unknownTaggedFields
-        case "Consumer":
-            var request = ConsumerGroupDescribeRequest()
-            (request.groupIDs, request.unknownTaggedFields) = ([id], asked)
-            fields = try await admin.send(request, to: node).message.groups.first?
-                .unknownTaggedFields
-        default:
-            var request = DescribeGroupsRequest()
-            (request.groups, request.unknownTaggedFields) = ([id], asked)
-            fields = try await admin.send(request, to: node).message.groups.first?
-                .unknownTaggedFields
-        }
+        let group = try await GroupSample.describe([id], ofType: type, at: coordinator, admin).first
         func nonEmpty(_ id: Identifier) -> Identifier? { id.isEmpty ? nil : id }
-        return (try GroupHistory(in: fields ?? [])?.rebalances ?? []).reversed().map {
+        return (group?.rebalances ?? []).reversed().map {
             object([
                 "time": $0.beganMs, "durationMs": $0.tookMs, "cause": $0.cause,
                 "member": nonEmpty($0.memberID), "waitedFor": nonEmpty($0.waitedForMemberID),

@@ -1,3 +1,4 @@
+internal import Diagnostics
 internal import ClientRuntime
 internal import Model
 internal import TextFormats
@@ -55,7 +56,7 @@ extension Call {
     /// Returns the partitions that the parameters `topic` and `partitions` select, or nil if there is no `topic`.
     private func selectedPartitions() async throws -> [TopicPartition]? {
         guard let name = try parameters.optionalName("topic") else { return nil }
-        let all = 0..<Int32(try await topic(named: name).topic.partitions.count)
+        let all = 0..<Int32(try await topic(named: name).partitions.count)
         let numbers = Set(try parameters.indexes("partitions"))
         if let unknown = numbers.first(where: { !all.contains($0) }) {
             throw APIError(.notFound, "The topic \(name) has no partition \(unknown).")

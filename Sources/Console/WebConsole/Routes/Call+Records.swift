@@ -1,3 +1,4 @@
+internal import Diagnostics
 internal import Bytes
 internal import ClientRuntime
 internal import HTTP
@@ -83,7 +84,7 @@ extension Call {
         (query.keyDecoder, query.valueDecoder) = try (
             decoder("keyDecoder"), decoder("valueDecoder")
         )
-        let topic = try await topic(named: try parameters.name("topic")).topic
+        let topic = try await topic(named: try parameters.name("topic"))
         query.partition = try parameters.optionalIndex("partition")
         if let number = query.partition, number >= topic.partitions.count {
             throw APIError(.notFound, "The topic \(topic.name) has no partition \(number).")
@@ -133,7 +134,7 @@ extension Call {
 
     func produce() async throws -> JSONValue {
         // Look the topic up first, so that a mistyped name does not auto-create a topic.
-        let topic = try await topic(named: try parameters.name("topic")).topic.name
+        let topic = try await topic(named: try parameters.name("topic")).name
         var record = ProducerRecord(
             topic: topic, partition: try parameters.optionalIndex("partition"),
             key: try await data("key", for: topic), value: try await data("value", for: topic))
@@ -147,11 +148,10 @@ extension Call {
 
     /// Writes a copy of a stored record. The copy has the same key, value and headers, and a new timestamp.
     func resend() async throws -> JSONValue {
-        let source = try await topic(named: try parameters.name("topic")).topic
+        let source = try await topic(named: try parameters.name("topic"))
         let partition = try parameters.index("partition")
         let offset = try parameters.integer("offset", in: 0...Int64.max)
         let target = try await topic(named: try parameters.optionalName("toTopic") ?? source.name)
-            .topic
         var query = emptyQuery
         (query.partition, query.start, query.limit) = (partition, .offset(offset), 1)
         (query.keyDecoder, query.valueDecoder) = (.raw, .raw)

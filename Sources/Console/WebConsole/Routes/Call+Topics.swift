@@ -2,7 +2,6 @@ internal import ClientRuntime
 internal import Model
 internal import TextFormats
 
-/// The routes about topics.
 extension Call {
     func topics() async throws -> JSONValue {
         let topology = try await view.observedTopology().topology
@@ -25,7 +24,7 @@ extension Call {
     }
 
     func topic() async throws -> JSONValue {
-        let listed = try await self.topic(named: try parameters.name("name")).topic
+        let listed = try await self.topic(named: try parameters.name("name"))
         let topic = try await view.observedTopology().topology[listed.name] ?? listed
         let name = topic.name
         let starts = await PartitionValues.offsets(.earliest, of: [topic], using: view.reader)

@@ -1,3 +1,4 @@
+internal import Diagnostics
 internal import ClientRuntime
 internal import Model
 internal import TextFormats
@@ -17,7 +18,7 @@ extension Call {
             listing throws(ClientError) in try await admin.describeTransaction(listing.id)
         }
         let transactions = listed.enumerated().map { index, listing in
-            let detail = index < details.count ? details[index].result.success : nil
+            let detail = index < details.count ? details[index].result.value : nil
             return object([
                 "id": listing.id, "state": detail?.state ?? listing.state,
                 "coordinator": listing.coordinator, "producerId": listing.producerID.rawValue,

@@ -16,7 +16,7 @@ struct Call: Sendable {
     var admin: Admin { identity.view.admin }
 
     /// Returns the topic. If the topic is missing or hidden, this method throws the broker's error.
-    func topic(named name: Identifier) async throws -> (topic: Topology.Topic, in: Topology) {
+    func topic(named name: Identifier) async throws -> Topology.Topic {
         var topology = try await view.topology.value()
         if topology[name] == nil {
             _ = try await admin.describeTopics([name]).first?.result.get()
@@ -26,7 +26,7 @@ struct Call: Sendable {
         guard let topic = topology[name] else {
             throw APIError(.notFound, "The topic \(name) does not exist.")
         }
-        return (topic, topology)
+        return topic
     }
 }
 
@@ -50,6 +50,8 @@ struct Route: Sendable {
         }
     }
 
+    typealias JSONHandler = @Sendable (Call) async throws -> JSONValue
+
     let effect: Effect
     let run: @Sendable (Call) async throws -> HTTPResponse
 
@@ -61,17 +63,15 @@ struct Route: Sendable {
     }()
 
     private static func addReads(to router: inout HTTPRouter<Route>) {
-        func get(_ path: String, _ run: @escaping @Sendable (Call) async throws -> JSONValue) {
-            router.add(
-                "GET", "/api/\(path)", Route(effect: .read) { .init(json: try await run($0)) })
+        func get(_ path: String, _ run: @escaping JSONHandler) {
+            router.addJSON("GET", path, .read, run)
         }
         router.add("GET", "/api/cluster", Route(effect: .read) { try await $0.cluster() })
         get("health") { try await $0.health() }
         get("timeline") { try await $0.timeline() }
         get("doctor") { try await $0.doctor() }
         get("set-aside") { try await $0.setAsideRecords() }
-        router.add(
-            "GET", "/api/explain", Route(effect: .scan) { .init(json: try await $0.explain()) })
+        router.addJSON("GET", "explain", .scan) { try await $0.explain() }
         get("broker") { try await $0.broker() }
         get("catch-up") { try await $0.catchUp() }
         get("topics") { try await $0.topics() }
@@ -81,9 +81,7 @@ struct Route: Sendable {
         router.add("GET", "/api/records/export", Route(effect: .export) { try await $0.export() })
         get("groups") { try await $0.groups() }
         get("group") { try await $0.group() }
-        router.add(
-            "POST", "/api/groups/preview-reset",
-            Route(effect: .read) { .init(json: try await $0.previewReset()) })
+        router.addJSON("POST", "groups/preview-reset", .read) { try await $0.previewReset() }
         get("transactions") { try await $0.transactions() }
         get("acls") { try await $0.acls() }
         get("users") { try await $0.users() }
@@ -96,9 +94,7 @@ struct Route: Sendable {
         get("connector-plugin") { try await $0.connectorPlugin() }
         get("schemas") { try await $0.schemas() }
         get("schema") { try await $0.schema() }
-        router.add(
-            "POST", "/api/schemas/check",
-            Route(effect: .read) { .init(json: try await $0.checkSchema()) })
+        router.addJSON("POST", "schemas/check", .read) { try await $0.checkSchema() }
     }
 
     private static func addWrites(to router: inout HTTPRouter<Route>) {
@@ -112,20 +108,12 @@ struct Route: Sendable {
             }
             router.add("POST", "/api/\(path)", route)
         }
-        router.add(
-            "POST", "/api/cluster/elect-preferred",
-            Route(effect: .destructive { _ in "elect" }) {
-                .init(json: try await $0.electPreferred())
-            })
-        router.add(
-            "POST", "/api/records/produce",
-            Route(effect: .write) { .init(json: try await $0.produce()) })
-        router.add(
-            "POST", "/api/records/resend",
-            Route(effect: .write) { .init(json: try await $0.resend()) })
-        router.add(
-            "POST", "/api/schemas/register",
-            Route(effect: .write) { .init(json: try await $0.registerSchema()) })
+        router.addJSON("POST", "cluster/elect-preferred", .destructive { _ in "elect" }) {
+            try await $0.electPreferred()
+        }
+        router.addJSON("POST", "records/produce", .write) { try await $0.produce() }
+        router.addJSON("POST", "records/resend", .write) { try await $0.resend() }
+        router.addJSON("POST", "schemas/register", .write) { try await $0.registerSchema() }
         post("topics/create", .write) { try await $0.createTopic() }
         post("topics/configure", .confirming("name")) { try await $0.configureTopic() }
         post("topics/add-partitions", .confirming("name")) { try await $0.addPartitions() }
@@ -143,9 +131,7 @@ struct Route: Sendable {
         post("reassignments/start", .confirming("topic")) { try await $0.startReassignment() }
         post("reassignments/cancel", .confirming("topic")) { try await $0.cancelReassignment() }
         // A validation makes the worker connect to the systems that the configuration names, so it counts as a change.
-        router.add(
-            "POST", "/api/connectors/validate",
-            Route(effect: .write) { .init(json: try await $0.validateConnector()) })
+        router.addJSON("POST", "connectors/validate", .write) { try await $0.validateConnector() }
         post("connectors/create", .confirming("name")) { try await $0.saveConnector(isNew: true) }
         post("connectors/configure", .confirming("name")) {
             try await $0.saveConnector(isNew: false)
@@ -153,5 +139,13 @@ struct Route: Sendable {
         post("connectors/action", .destructive(Call.connectorConfirmation)) {
             try await $0.connectorAction()
         }
+    }
+}
+
+extension HTTPRouter<Route> {
+    fileprivate mutating func addJSON(
+        _ method: String, _ path: String, _ effect: Route.Effect, _ run: @escaping Route.JSONHandler
+    ) {
+        add(method, "/api/\(path)", Route(effect: effect) { .init(json: try await run($0)) })
     }
 }

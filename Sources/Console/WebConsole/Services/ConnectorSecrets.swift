@@ -1,6 +1,5 @@
 /// The rules that hide the secrets in a connector's configuration. A worker returns them in clear text.
 struct ConnectorSecrets {
-    /// The text that replaces a secret.
     static let mask = "[hidden]"
 
     /// A setting whose name contains one of these words is a secret.

@@ -10,7 +10,6 @@ public struct ConsoleSettings: Sendable {
     public struct Node: Sendable {
         let id: BrokerID
         let roles: [String]
-        /// Returns the changes that the node has replayed from the metadata log.
         let recentChanges: @Sendable () async -> ClusterChangeLog
         /// Returns the principal that the brokers assign to a credential, or nil if they assign no principal.
         let principal: @Sendable (LoginCredential) async -> Identifier?

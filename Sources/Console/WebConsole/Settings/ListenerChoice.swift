@@ -11,7 +11,6 @@ struct ListenerChoice {
     let trustStore: TLSSettings.Store?
     /// Whether the console uses HTTPS or a loopback address. The console accepts private keys only in that case.
     let isConfidential: Bool
-    /// The endpoints of all registered brokers.
     let registered: [Endpoint]
 
     private var endpoints: [Endpoint] {

@@ -6,7 +6,7 @@ struct AvroMapping {
 
     // MARK: To Avro
 
-    func value(_ datum: Datum, as id: AvroTypeID) throws(MappingError) -> AvroValue {
+    func value(_ datum: Datum, as id: AvroTypeID) throws(PayloadError) -> AvroValue {
         switch (schema.kind(of: id), datum) {
         case (.union(let branches), _):
             if let (branch, inner) = enumCase(datum, among: branches) {
@@ -18,23 +18,23 @@ struct AvroMapping {
             guard
                 let branch = branches.firstIndex(where: { fits(datum, $0) })
                     ?? (others.count == 1 ? others[0] : nil)
-            else { throw MappingError("The value matches no branch of the union.") }
+            else { throw PayloadError("The value matches no branch of the union.") }
             return .union(branch, try value(datum, as: branches[branch]))
         case (.array(let items), .array(let elements)):
             return .array(
-                try elements.map { element throws(MappingError) in try value(element, as: items) })
+                try elements.map { element throws(PayloadError) in try value(element, as: items) })
         case (.array, .bytes(let bytes)):
             return try value(.array(bytes.map { .integer(Int128($0)) }), as: id)
         case (.map(let values), .object(let members)):
             // The keys are sorted so that equal values have equal bytes, as partitioning and joins require.
             return .map(
-                try members.sorted { $0.key < $1.key }.map { key, member throws(MappingError) in
+                try members.sorted { $0.key < $1.key }.map { key, member throws(PayloadError) in
                     AvroValue.Entry(key: key, value: try value(member, as: values))
                 })
         case (.record(let fields), .object(let members)): return try record(members, fields, id)
         default:
             guard let value = scalar(datum, as: id) else {
-                throw MappingError(
+                throw PayloadError(
                     "The value is not a valid \(schema[id].logicalType?.name ?? schema[id].label).")
             }
             return value
@@ -42,22 +42,22 @@ struct AvroMapping {
     }
 
     private func record(_ members: [String: Datum], _ fields: [AvroField], _ id: AvroTypeID)
-        throws(MappingError) -> AvroValue
+        throws(PayloadError) -> AvroValue
     {
         let type = schema[id]
         if let unknown = members.keys.filter({ type.position(of: $0) == nil }).min() {
-            throw MappingError("The record \(type.label) has no such field.").inside(unknown)
+            throw PayloadError("The record \(type.label) has no such field.").inside(unknown)
         }
         var values: [AvroValue] = []
         for field in fields {
-            do throws(MappingError) {
+            do throws(PayloadError) {
                 // A synthesized `Encodable` conformance omits a property that is nil.
                 if let datum = members[field.name] ?? (isNullable(field.type) ? .null : nil) {
                     values.append(try value(datum, as: field.type))
                 } else if let defaultValue = field.defaultValue {
                     values.append(defaultValue)
                 } else {
-                    throw MappingError("The value is missing, and the field has no default.")
+                    throw PayloadError("The value is missing, and the field has no default.")
                 }
             } catch {
                 throw error.inside(field.name)

@@ -40,21 +40,3 @@ enum Datum {
         return Integer(exactly: number)
     }
 }
-
-/// A value that does not match its schema. Each enclosing record adds its field as the error propagates.
-struct MappingError: Error, CustomStringConvertible {
-    private let reason: String
-    private var fields: [String] = []
-
-    init(_ reason: String) { self.reason = reason }
-
-    func inside(_ field: String) -> MappingError {
-        var error = self
-        error.fields.insert(field, at: 0)
-        return error
-    }
-
-    var description: String {
-        fields.isEmpty ? reason : "Field '\(fields.joined(separator: "."))': \(reason)"
-    }
-}

@@ -6,18 +6,18 @@ struct ProtobufMapping {
 
     // MARK: To Protobuf
 
-    func fields(_ datum: Datum, as message: ProtobufMessage) throws(MappingError)
+    func fields(_ datum: Datum, as message: ProtobufMessage) throws(PayloadError)
         -> ProtobufValue.Fields
     {
         guard case .object(let members) = datum else {
-            throw MappingError("The value is not a valid \(message.fullName).")
+            throw PayloadError("The value is not a valid \(message.fullName).")
         }
         var fields: ProtobufValue.Fields = [:]
         for (name, member) in members.sorted(by: { $0.key < $1.key }) {
             if case .null = member { continue }
-            do throws(MappingError) {
+            do throws(PayloadError) {
                 guard let field = message.field(named: name) else {
-                    throw MappingError("The message \(message.fullName) has no such field.")
+                    throw PayloadError("The message \(message.fullName) has no such field.")
                 }
                 fields[field.number] =
                     field.label == .repeated
@@ -29,13 +29,13 @@ struct ProtobufMapping {
         return fields
     }
 
-    private func list(_ datum: Datum, of field: ProtobufField) throws(MappingError) -> ProtobufValue
+    private func list(_ datum: Datum, of field: ProtobufField) throws(PayloadError) -> ProtobufValue
     {
         switch (datum, types.mapEntry(of: field)) {
         case (.object(let members), let entry?):
             // The keys are sorted so that equal values have equal bytes, as partitioning and joins require.
             return .list(
-                try members.sorted { $0.key < $1.key }.map { text, member throws(MappingError) in
+                try members.sorted { $0.key < $1.key }.map { text, member throws(PayloadError) in
                     let key: Datum =
                         entry.key.kind == .string
                         ? .string(text)
@@ -46,16 +46,16 @@ struct ProtobufMapping {
                 })
         case (.array(let elements), _):
             return .list(
-                try elements.map { element throws(MappingError) in try value(element, of: field) })
+                try elements.map { element throws(PayloadError) in try value(element, of: field) })
         case (.bytes(let bytes), _):
             return try list(.array(bytes.map { .integer(Int128($0)) }), of: field)
         default:
-            throw MappingError(
+            throw PayloadError(
                 "The field is repeated, but the value is not an array or a dictionary.")
         }
     }
 
-    private func value(_ datum: Datum, of field: ProtobufField) throws(MappingError)
+    private func value(_ datum: Datum, of field: ProtobufField) throws(PayloadError)
         -> ProtobufValue
     {
         if let message = types.message(of: field) {
@@ -75,7 +75,7 @@ struct ProtobufMapping {
             default: nil
             }
         guard let value else {
-            throw MappingError("The value is not a valid \(field.typeName ?? "\(field.kind)").")
+            throw PayloadError("The value is not a valid \(field.typeName ?? "\(field.kind)").")
         }
         return value
     }
@@ -94,11 +94,11 @@ struct ProtobufMapping {
     /// Converts decoded fields to a `Datum`. Fields are matched by number, so they may have been decoded with another
     /// version of the message.
     mutating func datum(_ fields: ProtobufValue.Fields, as message: ProtobufMessage)
-        throws(MappingError) -> Datum
+        throws(PayloadError) -> Datum
     {
         budget -= message.fields.count
         guard budget >= 0 else {
-            throw MappingError("The message expands to too many fields for its size.")
+            throw PayloadError("The message expands to too many fields for its size.")
         }
         var members: [String: Datum] = [:]
         for field in message.fields {
@@ -118,7 +118,7 @@ struct ProtobufMapping {
     }
 
     private mutating func collection(_ elements: [ProtobufValue], of field: ProtobufField)
-        throws(MappingError) -> Datum
+        throws(PayloadError) -> Datum
     {
         guard let entry = types.mapEntry(of: field) else {
             var converted: [Datum] = []
@@ -132,7 +132,7 @@ struct ProtobufMapping {
                 case .string(let text): text
                 case .integer(let number): String(number)
                 case .bool(let flag): String(flag)
-                default: throw MappingError("A key of the map \(field.name) has an invalid type.")
+                default: throw PayloadError("A key of the map \(field.name) has an invalid type.")
                 }
             members[key] = try datum(fields[2] ?? .zero(of: entry.value.kind), of: entry.value)
         }
@@ -140,7 +140,7 @@ struct ProtobufMapping {
     }
 
     private mutating func datum(_ value: ProtobufValue, of field: ProtobufField)
-        throws(MappingError) -> Datum
+        throws(PayloadError) -> Datum
     {
         switch value {
         case .bool(let flag):
@@ -156,7 +156,7 @@ struct ProtobufMapping {
                 ? .string(String(decoding: bytes, as: UTF8.self)) : .bytes(bytes)
         case .message, .list:
             guard let message = types.message(of: field) else {
-                throw MappingError("The field \(field.name) was written as a message.")
+                throw PayloadError("The field \(field.name) was written as a message.")
             }
             return try datum(value.fields, as: message)
         }

@@ -31,7 +31,7 @@ public struct RegistrySettings: Hashable, Sendable {
     public init() {}
 }
 
-/// The operations that a client is authorized to perform on topics, as the bit sets of KIP-430.
+/// The operations that a client is authorized to perform on each topic, as the bit sets of KIP-430.
 public typealias TopicPermissions = [Identifier: Int32]
 
 /// The outcome of a request against one revision of the store.

@@ -9,7 +9,6 @@ extension JSONValue {
     /// Returns a member unless it is missing or null.
     func field(_ name: String) -> JSONValue? { self[name].flatMap { $0 == .null ? nil : $0 } }
 
-    /// Returns this object with further members at its end.
     func adding(_ fields: KeyValuePairs<String, JSONValue?>) -> JSONValue {
         merging(JSONValue(fields: fields))
     }

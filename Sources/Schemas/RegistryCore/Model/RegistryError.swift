@@ -29,7 +29,6 @@ public struct RegistryError: Error, Hashable, Sendable, CustomStringConvertible 
         case invalidMode = 42204
         case operationNotPermitted = 42205
         case referenceExists = 42206
-        case idDoesNotMatch = 42207
         case invalidSubject = 42208
         case schemaTooLarge = 42209
         case invalidRuleSet = 42210

@@ -77,13 +77,10 @@ struct SchemaContent: Hashable, Sendable {
 extension UUID {
     /// The UUID in the text form of RFC 9562, which the REST API uses for GUIDs.
     var guidText: String {
-        func digits(_ value: UInt64, _ count: Int) -> String {
-            String(String(value & (1 << (4 * count) - 1) | 1 << (4 * count), radix: 16).dropFirst())
-        }
-        return [
-            digits(high >> 32, 8), digits(high >> 16, 4), digits(high, 4), digits(low >> 48, 4),
-            digits(low, 12),
-        ].joined(separator: "-")
+        SchemaIdentifier.uuidText(
+            [high, low].flatMap { half in
+                (0..<8).map { UInt8(truncatingIfNeeded: half >> (56 - 8 * $0)) }
+            })
     }
 
     init?(guidText: String) {

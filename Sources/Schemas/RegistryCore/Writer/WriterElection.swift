@@ -111,7 +111,6 @@ public struct WriterElection: Sendable {
             assignment: SharedBytes(utf8: candidates.min(by: <)?.1 ?? ""))
     }
 
-    /// Handles a successful SyncGroup response.
     public mutating func synced(assignment: SharedBytes, now: Instant) {
         (state, lastError) = (.stable, nil)
         electedURL = assignment.isEmpty ? nil : assignment.utf8

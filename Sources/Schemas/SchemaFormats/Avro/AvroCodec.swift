@@ -19,25 +19,6 @@ public enum AvroCodec: String, CaseIterable, Sendable {
         }
     }
 
-    func decompress(_ bytes: ArraySlice<UInt8>, limit: Int) throws(PayloadError) -> [UInt8] {
-        let input = SharedBytes(self == .snappy ? bytes.dropLast(4) : bytes)
-        let output: SharedBytes
-        do {
-            switch self {
-            case .null: output = input
-            case .deflate: output = try RawCompression.inflate(input, limit: limit)
-            case .snappy: output = try CompressionCodec.snappy.decompress(input, limit: limit)
-            case .zstandard: output = try CompressionCodec.zstd.decompress(input, limit: limit)
-            }
-        } catch {
-            throw PayloadError("A block could not be decompressed: \(error).")
-        }
-        guard self != .snappy || bytes.suffix(4).elementsEqual(Self.checksum(output)) else {
-            throw PayloadError("A block is corrupt: its checksum does not match.")
-        }
-        return output.array
-    }
-
     /// Returns the big-endian CRC-32 that follows a Snappy block.
     private static func checksum(_ bytes: SharedBytes) -> [UInt8] {
         let checksum = RawCompression.crc32(bytes)

@@ -1,6 +1,3 @@
-private let magic = Array("Obj\u{1}".utf8)
-private let syncMarkerSize = 16
-
 /// An incremental writer of an Avro object container file. The file is the concatenation of all bytes that the
 /// methods return. Equal input gives equal bytes.
 public struct AvroContainerWriter: Sendable {
@@ -12,7 +9,7 @@ public struct AvroContainerWriter: Sendable {
     private let codec: AvroCodec
     private let syncMarker: [UInt8]
     /// The file header. It becomes empty once `append` or `flush` has returned it.
-    private var header = magic
+    private var header = Array("Obj\u{1}".utf8)
     private var block: [UInt8] = []
     private var blockRecords = 0
 
@@ -22,7 +19,7 @@ public struct AvroContainerWriter: Sendable {
     /// Creates a writer. `syncMarker` is the 16 bytes that separate the blocks, and should be unlikely to occur in the
     /// data.
     public init(schema: AvroSchema, codec: AvroCodec, syncMarker: [UInt8]) throws(SchemaError) {
-        precondition(syncMarker.count == syncMarkerSize, "A sync marker has 16 bytes.")
+        precondition(syncMarker.count == 16, "A sync marker has 16 bytes.")
         guard let text = schema.selfContainedText else {
             throw SchemaError(
                 "The schema and its references are nested too deeply for a container file.")
@@ -58,74 +55,5 @@ public struct AvroContainerWriter: Sendable {
         block.removeAll(keepingCapacity: true)
         blockRecords = 0
         return output
-    }
-}
-
-/// A reader of an Avro object container file, which may be untrusted.
-public struct AvroContainerReader {
-    /// The maximum uncompressed size of a block.
-    public static let blockBytesMax = 16 << 20
-
-    /// The schema with which the file was written.
-    public let schema: AvroSchema
-    public let codec: AvroCodec
-    private let syncMarker: ArraySlice<UInt8>
-    private var input: BinaryInput
-
-    public init(_ file: [UInt8]) throws(PayloadError) {
-        guard file.starts(with: magic) else {
-            throw PayloadError("The data is not an Avro container file.")
-        }
-        var input = BinaryInput(file.dropFirst(magic.count))
-        var (schemaText, codecName) = ("", "null")
-        do {
-            while case let count = try input.blockCount(), count > 0 {
-                for _ in 0..<count {
-                    let (key, value) = (try input.string(), try input.string())
-                    if key == "avro.schema" { schemaText = value }
-                    if key == "avro.codec" { codecName = value }
-                }
-            }
-            syncMarker = try input.take(syncMarkerSize)
-        } catch {
-            throw error.payloadError
-        }
-        self.input = input
-        guard let codec = AvroCodec(rawValue: codecName) else {
-            throw PayloadError(
-                "The file uses the codec \(codecName.prefix(32)), which is not supported.")
-        }
-        self.codec = codec
-        do {
-            schema = try AvroSchema(parsing: schemaText, isNew: false)
-        } catch {
-            throw PayloadError("The schema of the file is invalid. \(error)")
-        }
-    }
-
-    /// Returns the records of the next block, or nil at the end of the file.
-    public mutating func nextBlock() throws(PayloadError) -> [AvroValue]? {
-        guard input.remaining > 0 else { return nil }
-        let (count, compressed): (Int64, ArraySlice<UInt8>)
-        do throws(ValueError) {
-            count = try input.long()
-            compressed = try input.lengthPrefixed()
-            guard count >= 0, try input.take(syncMarkerSize) == syncMarker else {
-                throw ValueError(
-                    "A block is corrupt: its record count or its sync marker is invalid.")
-            }
-        } catch {
-            throw error.payloadError
-        }
-        let block = try codec.decompress(compressed, limit: Self.blockBytesMax)
-        var decoder = BinaryDecoder(types: schema.types, bytes: block[...])
-        var records: [AvroValue] = []
-        do {
-            for _ in 0..<count { records.append(try decoder.value(of: schema.root)) }
-            try decoder.finish()
-        } catch {
-            throw error.payloadError
-        }
-        return records
     }
 }

@@ -16,10 +16,6 @@ public struct AvroDefaultDecoder {
     public mutating func value(_ json: JSONValue, as id: AvroTypeID) throws(PayloadError)
         -> AvroValue
     {
-        do {
-            return try decoder.value(json, as: id)
-        } catch {
-            throw error.payloadError
-        }
+        return try decoder.value(json, as: id)
     }
 }

@@ -54,7 +54,7 @@ public struct AvroSchema: ParsedSchema {
                     guard index >= first else { continue }
                     throw SchemaError(
                         "Invalid default \(json.excerpt) for the field '\(field.name)' of \(types[index].label). "
-                            + error.payloadError.description)
+                            + error.description)
                 }
             }
             types[index].kind = .record(fields)
@@ -97,11 +97,7 @@ public struct AvroSchema: ParsedSchema {
 
     /// Appends the binary encoding of `value`. After an error, `output` ends with an incomplete value.
     public func append(_ value: AvroValue, to output: inout [UInt8]) throws(PayloadError) {
-        do {
-            try BinaryEncoder(types: types).write(value, as: root, to: &output)
-        } catch {
-            throw error.payloadError
-        }
+        try BinaryEncoder(types: types).write(value, as: root, to: &output)
     }
 
     /// Returns `prefix` followed by the payload for `value`. Throws if the value does not match the schema.
@@ -117,13 +113,9 @@ public struct AvroSchema: ParsedSchema {
     public func value(fromPayload payload: ArraySlice<UInt8>) throws(PayloadError) -> AvroValue {
         if hasRawPayloads { return .bytes(Array(payload)) }
         var decoder = BinaryDecoder(types: types, bytes: payload)
-        do {
-            let value = try decoder.value(of: root)
-            try decoder.finish()
-            return value
-        } catch {
-            throw error.payloadError
-        }
+        let value = try decoder.value(of: root)
+        try decoder.finish()
+        return value
     }
 
     /// Decodes a payload that was written with `writer`, and converts it to this schema by the rules of the
@@ -141,21 +133,20 @@ public struct AvroSchema: ParsedSchema {
         var resolver = Resolver(
             ResolutionRules(reader: types, writer: writer.types), inputBytes: payload.count,
             rejectsMisreading: rejectsMisreading)
-        do {
-            return try resolver.resolve(written, TypePair(reader: root, writer: writer.root))
-        } catch {
-            throw error.payloadError
-        }
+        return try resolver.resolve(written, TypePair(reader: root, writer: writer.root))
     }
 
     /// Returns Avro's JSON encoding of `value`.
     public func json(for value: AvroValue) throws(PayloadError) -> JSONValue {
         var encoder = JSONEncoder(types: types)
-        do {
-            return try encoder.json(value, as: root)
-        } catch {
-            throw error.payloadError
-        }
+        return try encoder.json(value, as: root)
+    }
+
+    /// Decodes a payload as `decode(payload:)` does, but shows logical types in a human-readable form.
+    package func decodeForDisplay(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue {
+        var encoder = JSONEncoder(types: types)
+        encoder.displaysLogicalTypes = true
+        return try encoder.json(value(fromPayload: payload), as: root)
     }
 
     /// Decodes Avro's JSON encoding. A missing field takes its default, and an unknown field is an error.
@@ -163,11 +154,7 @@ public struct AvroSchema: ParsedSchema {
         var decoder = JSONDecoder(
             types: types, readsDefaults: false,
             budget: ValueBudget(inputBytes: json.text().utf8.count))
-        do {
-            return try decoder.value(json, as: root)
-        } catch {
-            throw error.payloadError
-        }
+        return try decoder.value(json, as: root)
     }
 
     // MARK: ParsedSchema

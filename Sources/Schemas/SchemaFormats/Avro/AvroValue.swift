@@ -60,11 +60,11 @@ struct ValueBudget {
 
     init(schemaBytes: Int) { remaining = AvroLimits.defaultValuesMax(schemaBytes: schemaBytes) }
 
-    mutating func charge(_ count: Int = 1, depth: Int) throws(ValueError) {
+    mutating func charge(_ count: Int = 1, depth: Int) throws(PayloadError) {
         guard depth <= AvroLimits.valueDepthMax else { throw .tooDeep }
         guard count <= remaining else {
             remaining = 0
-            throw ValueError("The data expands to too many values for its size.")
+            throw PayloadError("The data expands to too many values for its size.")
         }
         if SchemaCancellation.isCancelled(spending: count, of: remaining) {
             remaining = 0
@@ -74,32 +74,9 @@ struct ValueBudget {
     }
 }
 
-/// A failure within a value. Each enclosing record adds the name of its field as the error propagates.
-struct ValueError: Error {
-    static let tooDeep = ValueError(
+extension PayloadError {
+    static let tooDeep = PayloadError(
         "The value is nested more than \(AvroLimits.valueDepthMax) levels deep.")
 
-    let reason: String
-    /// The names of the enclosing fields, from the innermost outward.
-    private var fields: [String] = []
-
-    init(_ reason: String) { self.reason = reason }
-
     init(expected type: AvroType) { self.init("The value is not a valid \(type.label).") }
-
-    func inside(_ field: String) -> ValueError {
-        var error = self
-        error.fields.append(field)
-        return error
-    }
-
-    var payloadError: PayloadError {
-        PayloadError(fields.isEmpty ? reason : "Field '\(fieldPath(fields.reversed()))': \(reason)")
-    }
-}
-
-/// Joins the names of nested fields for a message, and abbreviates a long path.
-func fieldPath(_ names: [String]) -> String {
-    let shownMax = 8
-    return (names.count > shownMax ? "..." : "") + names.suffix(shownMax).joined(separator: ".")
 }

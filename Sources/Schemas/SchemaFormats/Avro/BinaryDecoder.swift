@@ -10,27 +10,27 @@ struct BinaryInput {
 
     var remaining: Int { bytes.endIndex - index }
 
-    private static let truncated = ValueError("The data ends in the middle of a value.")
+    private static let truncated = PayloadError("The data ends in the middle of a value.")
 
-    mutating func byte() throws(ValueError) -> UInt8 {
+    mutating func byte() throws(PayloadError) -> UInt8 {
         guard index < bytes.endIndex else { throw Self.truncated }
         index += 1
         return bytes[index - 1]
     }
 
-    mutating func take(_ count: Int) throws(ValueError) -> ArraySlice<UInt8> {
+    mutating func take(_ count: Int) throws(PayloadError) -> ArraySlice<UInt8> {
         guard count <= remaining else { throw Self.truncated }
         index += count
         return bytes[index - count..<index]
     }
 
     /// Reads a zig-zag variable-length integer.
-    mutating func long() throws(ValueError) -> Int64 {
+    mutating func long() throws(PayloadError) -> Int64 {
         var (value, shift): (UInt64, UInt64) = (0, 0)
         while true {
             let byte = try byte()
             guard shift < 63 || byte <= 1 else {
-                throw ValueError("An integer has more than 64 bits.")
+                throw PayloadError("An integer has more than 64 bits.")
             }
             value |= UInt64(byte & 0x7f) << shift
             if byte < 0x80 { return Int64(bitPattern: value >> 1 ^ (0 &- (value & 1))) }
@@ -38,32 +38,32 @@ struct BinaryInput {
         }
     }
 
-    mutating func littleEndian(count: Int) throws(ValueError) -> UInt64 {
+    mutating func littleEndian(count: Int) throws(PayloadError) -> UInt64 {
         try take(count).reversed().reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    mutating func lengthPrefixed() throws(ValueError) -> ArraySlice<UInt8> {
+    mutating func lengthPrefixed() throws(PayloadError) -> ArraySlice<UInt8> {
         let length = try long()
         guard length >= 0, length <= remaining else {
-            throw ValueError(
+            throw PayloadError(
                 "A value declares a length of \(length) bytes, but \(remaining) remain.")
         }
         return try take(Int(length))
     }
 
     /// Reads a string. As in Java, invalid UTF-8 becomes U+FFFD.
-    mutating func string() throws(ValueError) -> String {
+    mutating func string() throws(PayloadError) -> String {
         String(decoding: try lengthPrefixed(), as: UTF8.self)
     }
 
     /// Reads the number of items in the next block of an array or a map. Zero ends the collection.
-    mutating func blockCount() throws(ValueError) -> Int {
+    mutating func blockCount() throws(PayloadError) -> Int {
         let count = try long()
         guard count < 0 else { return Int(count) }
         // A negative count is followed by the size of the block in bytes.
         let size = try long()
         guard count != .min, size >= 0, size <= remaining else {
-            throw ValueError("A block declares a size of \(size) bytes, but \(remaining) remain.")
+            throw PayloadError("A block declares a size of \(size) bytes, but \(remaining) remain.")
         }
         return Int(-count)
     }
@@ -82,25 +82,25 @@ struct BinaryDecoder {
     }
 
     /// Throws if input remains, which means that the data was written with another schema.
-    func finish() throws(ValueError) {
+    func finish() throws(PayloadError) {
         guard input.remaining == 0 else {
-            throw ValueError(
+            throw PayloadError(
                 "\(input.remaining) bytes follow the value. The data was not written with this schema."
             )
         }
     }
 
-    mutating func value(of id: AvroTypeID, depth: Int = 0) throws(ValueError) -> AvroValue {
+    mutating func value(of id: AvroTypeID, depth: Int = 0) throws(PayloadError) -> AvroValue {
         try budget.charge(depth: depth)
         switch types[id.index].kind {
         case .null: return .null
         case .boolean:
             let byte = try input.byte()
-            guard byte <= 1 else { throw ValueError(expected: types[id.index]) }
+            guard byte <= 1 else { throw PayloadError(expected: types[id.index]) }
             return .boolean(byte == 1)
         case .int:
             guard let value = Int32(exactly: try input.long()) else {
-                throw ValueError(expected: types[id.index])
+                throw PayloadError(expected: types[id.index])
             }
             return .int(value)
         case .long: return .long(try input.long())
@@ -120,26 +120,28 @@ struct BinaryDecoder {
         }
     }
 
-    private mutating func position(below count: Int, in id: AvroTypeID) throws(ValueError) -> Int {
+    private mutating func position(below count: Int, in id: AvroTypeID) throws(PayloadError) -> Int
+    {
         let position = try input.long()
         guard position >= 0, position < count else {
-            throw ValueError(
+            throw PayloadError(
                 "The index \(position) is out of range for the \(types[id.index].kind.keyword).")
         }
         return Int(position)
     }
 
     /// Reads the length of a block, and rejects an impossible one before any item is decoded.
-    private mutating func blockCount() throws(ValueError) -> Int {
+    private mutating func blockCount() throws(PayloadError) -> Int {
         let count = try input.blockCount()
         guard count <= budget.remaining else {
-            throw ValueError(
+            throw PayloadError(
                 "A block declares \(count) items, which is too many for the size of the data.")
         }
         return count
     }
 
-    private mutating func array(of items: AvroTypeID, depth: Int) throws(ValueError) -> AvroValue {
+    private mutating func array(of items: AvroTypeID, depth: Int) throws(PayloadError) -> AvroValue
+    {
         var elements: [AvroValue] = []
         while case let count = try blockCount(), count > 0 {
             for _ in 0..<count { elements.append(try value(of: items, depth: depth)) }
@@ -147,7 +149,7 @@ struct BinaryDecoder {
         return .array(elements)
     }
 
-    private mutating func map(of values: AvroTypeID, depth: Int) throws(ValueError) -> AvroValue {
+    private mutating func map(of values: AvroTypeID, depth: Int) throws(PayloadError) -> AvroValue {
         var entries: [AvroValue.Entry] = []
         while case let count = try blockCount(), count > 0 {
             for _ in 0..<count {
@@ -158,7 +160,8 @@ struct BinaryDecoder {
         return .map(entries)
     }
 
-    private mutating func record(_ fields: [AvroField], depth: Int) throws(ValueError) -> AvroValue
+    private mutating func record(_ fields: [AvroField], depth: Int) throws(PayloadError)
+        -> AvroValue
     {
         var values: [AvroValue] = []
         values.reserveCapacity(fields.count)

@@ -26,7 +26,7 @@ struct BinaryEncoder {
 
     func write(
         _ value: AvroValue, as id: AvroTypeID, to output: inout [UInt8], depth: Int = 0
-    ) throws(ValueError) {
+    ) throws(PayloadError) {
         guard depth <= AvroLimits.valueDepthMax else { throw .tooDeep }
         switch (types[id.index].kind, value) {
         case (.null, .null): break
@@ -65,7 +65,7 @@ struct BinaryEncoder {
                     throw error.inside(fields[index].name)
                 }
             }
-        default: throw ValueError(expected: types[id.index])
+        default: throw PayloadError(expected: types[id.index])
         }
     }
 }

@@ -13,7 +13,7 @@ struct JSONDecoder {
         self.budget = budget
     }
 
-    mutating func value(_ json: JSONValue, as id: AvroTypeID, depth: Int = 0) throws(ValueError)
+    mutating func value(_ json: JSONValue, as id: AvroTypeID, depth: Int = 0) throws(PayloadError)
         -> AvroValue
     {
         try budget.charge(
@@ -43,7 +43,7 @@ struct JSONDecoder {
             return try record(members, fields: fields, of: id, depth: depth + 1)
         default:
             guard let value = scalar(json, as: id) else {
-                throw ValueError(expected: types[id.index])
+                throw PayloadError(expected: types[id.index])
             }
             return value
         }
@@ -85,7 +85,7 @@ struct JSONDecoder {
     /// Decodes the default of a union, which since Avro 1.12 may belong to any branch.
     private mutating func firstMatch(
         _ json: JSONValue, among branches: [AvroTypeID], depth: Int
-    ) throws(ValueError) -> AvroValue {
+    ) throws(PayloadError) -> AvroValue {
         for (position, branch) in branches.enumerated() {
             do {
                 return .union(position, try value(json, as: branch, depth: depth))
@@ -93,16 +93,16 @@ struct JSONDecoder {
                 if budget.remaining == 0 { throw error }
             }
         }
-        throw ValueError("The value matches no branch of the union.")
+        throw PayloadError("The value matches no branch of the union.")
     }
 
     private mutating func labelled(
         _ json: JSONValue, among branches: [AvroTypeID], of id: AvroTypeID, depth: Int
-    ) throws(ValueError) -> AvroValue {
+    ) throws(PayloadError) -> AvroValue {
         let members = json == .null ? [.init(name: "null", value: .null)] : json.members ?? []
         guard members.count == 1, let position = types[id.index].positions[members[0].name] else {
             let labels = branches.prefix(10).map { types[$0.index].label }
-            throw ValueError(
+            throw PayloadError(
                 "A value of a union must name its branch, as in {\"\(labels.last { $0 != "null" } ?? "null")\": ...}. "
                     + "The branches are \(labels.joined(separator: ", ")).")
         }
@@ -111,20 +111,20 @@ struct JSONDecoder {
 
     private mutating func record(
         _ members: [JSONValue.Member], fields: [AvroField], of id: AvroTypeID, depth: Int
-    ) throws(ValueError) -> AvroValue {
+    ) throws(PayloadError) -> AvroValue {
         var given: [Int: JSONValue] = [:]
         for member in members {
             try budget.charge(1 + member.name.utf8.count / 8, depth: 0)
             if let position = types[id.index].positions[member.name] {
                 given[position] = member.value
             } else if !readsDefaults {
-                throw ValueError("The record \(types[id.index].label) has no such field.").inside(
+                throw PayloadError("The record \(types[id.index].label) has no such field.").inside(
                     member.name)
             }
         }
         var values: [AvroValue] = []
         for (position, field) in fields.enumerated() {
-            do throws(ValueError) {
+            do throws(PayloadError) {
                 if let json = given[position] ?? (readsDefaults ? field.defaultJSON : nil) {
                     values.append(try value(json, as: field.type, depth: depth))
                 } else {
@@ -140,8 +140,10 @@ struct JSONDecoder {
 
 extension AvroField {
     /// Returns the default for a record that lacks this field.
-    func takeDefault(from budget: inout ValueBudget) throws(ValueError) -> AvroValue {
-        guard let defaultValue else { throw ValueError("The field is missing and has no default.") }
+    func takeDefault(from budget: inout ValueBudget) throws(PayloadError) -> AvroValue {
+        guard let defaultValue else {
+            throw PayloadError("The field is missing and has no default.")
+        }
         try budget.charge(defaultCost, depth: 0)
         return defaultValue
     }

@@ -17,7 +17,7 @@ struct JSONEncoder {
         self.labelsBranches = labelsBranches
     }
 
-    mutating func json(_ value: AvroValue, as id: AvroTypeID, depth: Int = 0) throws(ValueError)
+    mutating func json(_ value: AvroValue, as id: AvroTypeID, depth: Int = 0) throws(PayloadError)
         -> JSONValue
     {
         guard depth <= AvroLimits.valueDepthMax else { throw .tooDeep }
@@ -55,7 +55,7 @@ struct JSONEncoder {
         }
     }
 
-    private mutating func scalar(_ value: AvroValue, as id: AvroTypeID) throws(ValueError)
+    private mutating func scalar(_ value: AvroValue, as id: AvroTypeID) throws(PayloadError)
         -> JSONValue
     {
         if displaysLogicalTypes, let shown = types[id.index].logicalType?.displayed(value) {
@@ -78,14 +78,14 @@ struct JSONEncoder {
         case (.enumeration(let symbols), .enumeration(let symbol))
         where symbols.indices.contains(symbol):
             return .string(try counted(symbols[symbol]))
-        default: throw ValueError(expected: types[id.index])
+        default: throw PayloadError(expected: types[id.index])
         }
     }
 
-    private mutating func counted(_ name: String) throws(ValueError) -> String {
+    private mutating func counted(_ name: String) throws(PayloadError) -> String {
         nameBytes += name.utf8.count
         guard nameBytes <= Self.nameBytesMax else {
-            throw ValueError(
+            throw PayloadError(
                 "The JSON form of the value is larger than \(Self.nameBytesMax) bytes.")
         }
         return name

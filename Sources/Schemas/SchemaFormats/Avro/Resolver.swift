@@ -14,7 +14,7 @@ struct Resolver {
     }
 
     /// Converts `value`, which must be valid for the writer's type.
-    mutating func resolve(_ value: AvroValue, _ pair: TypePair, depth: Int = 0) throws(ValueError)
+    mutating func resolve(_ value: AvroValue, _ pair: TypePair, depth: Int = 0) throws(PayloadError)
         -> AvroValue
     {
         var (value, writer) = (value, pair.writer)
@@ -33,7 +33,7 @@ struct Resolver {
     }
 
     private mutating func convert(_ value: AvroValue, _ pair: TypePair, depth: Int)
-        throws(ValueError) -> AvroValue
+        throws(PayloadError) -> AvroValue
     {
         try budget.charge(depth: depth)
         guard rules.kindsMatch(pair), rules.namesMatch(pair) else { throw mismatch(pair) }
@@ -54,7 +54,7 @@ struct Resolver {
             return try record(values, pair, fields: fields, written: written, depth: depth + 1)
         case (.enumeration, .enumeration(let symbols), .enumeration(let position)):
             guard let symbol = rules.symbol(symbols[position], in: pair.reader) else {
-                throw ValueError(
+                throw PayloadError(
                     "The reader's enum has no symbol \(symbols[position]) and no default.")
             }
             return .enumeration(symbol)
@@ -65,7 +65,7 @@ struct Resolver {
     private mutating func record(
         _ values: [AvroValue], _ pair: TypePair, fields: [AvroField], written: [AvroField],
         depth: Int
-    ) throws(ValueError) -> AvroValue {
+    ) throws(PayloadError) -> AvroValue {
         if sources[pair] == nil {
             try budget.charge(fields.reduce(0) { $0 + $1.aliases.count } / 8, depth: depth)
         }
@@ -74,7 +74,7 @@ struct Resolver {
         var resolved: [AvroValue] = []
         resolved.reserveCapacity(fields.count)
         for index in fields.indices {
-            do throws(ValueError) {
+            do throws(PayloadError) {
                 if let source = positions[index] {
                     let types = TypePair(reader: fields[index].type, writer: written[source].type)
                     resolved.append(try resolve(values[source], types, depth: depth))
@@ -88,9 +88,9 @@ struct Resolver {
         return .record(resolved)
     }
 
-    private func scalar(_ value: AvroValue, _ pair: TypePair) throws(ValueError) -> AvroValue {
+    private func scalar(_ value: AvroValue, _ pair: TypePair) throws(PayloadError) -> AvroValue {
         if rejectsMisreading, let change = rules.changedMeaning(pair) {
-            throw ValueError(
+            throw PayloadError(
                 "The value was written as \(change.writer.summary) and would be misread as \(change.reader.summary)."
             )
         }
@@ -105,18 +105,18 @@ struct Resolver {
         case (.string, .bytes(let bytes)):
             let text = String(decoding: bytes, as: UTF8.self)
             guard !rejectsMisreading || text.utf8.elementsEqual(bytes) else {
-                throw ValueError("The bytes are not UTF-8, so they would be misread as a string.")
+                throw PayloadError("The bytes are not UTF-8, so they would be misread as a string.")
             }
             return .string(text)
         case (.fixed(let size), .bytes(let bytes)) where bytes.count != size:
-            throw ValueError(
+            throw PayloadError(
                 "The value has \(bytes.count) bytes, but the reader's fixed type has \(size).")
         default: return value
         }
     }
 
-    private func mismatch(_ pair: TypePair) -> ValueError {
-        ValueError(
+    private func mismatch(_ pair: TypePair) -> PayloadError {
+        PayloadError(
             "The writer's \(rules.writer[pair.writer.index].label) cannot be read as "
                 + "\(rules.reader[pair.reader.index].label).")
     }

@@ -56,7 +56,7 @@ public struct JSONSchema: ParsedSchema {
         } catch {
             let tooComplex = Incompatibility(
                 kind: "COMPARISON_LIMIT_EXCEEDED", path: "#/",
-                description: "The schemas are too complex to compare.",
+                description: "The schemas are too complex to compare. \(error)",
                 suggestion:
                     "Simplify the unions and patterns, or set the subject's compatibility level to NONE."
             )

@@ -4,6 +4,22 @@ public enum SchemaIdentifier: Hashable, Sendable {
     case id(Int32)
     /// The 16 bytes of a GUID, which the registry derives from the content of the schema.
     case guid([UInt8])
+
+    /// The ID in decimal, or the GUID in the text form of a UUID.
+    public var text: String {
+        switch self {
+        case .id(let id): "\(id)"
+        case .guid(let bytes): Self.uuidText(bytes)
+        }
+    }
+
+    /// Formats the 16 bytes of a UUID as hexadecimal digits in five groups (RFC 9562).
+    package static func uuidText(_ bytes: [UInt8]) -> String {
+        bytes.enumerated().map { position, byte in
+            ([4, 6, 8, 10].contains(position) ? "-" : "") + (byte < 16 ? "0" : "")
+                + String(byte, radix: 16)
+        }.joined()
+    }
 }
 
 /// Confluent's wire format for keys and values that have a registered schema.

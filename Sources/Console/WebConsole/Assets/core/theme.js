@@ -16,8 +16,6 @@ export function token(name) {
   return tokens.get(name);
 }
 
-export const prefersReducedMotion = () => matchMedia('(prefers-reduced-motion: reduce)').matches;
-
 addEventListener('themechange', () => {
   tokens.clear();
   redraw();

@@ -1,11 +1,12 @@
+internal import Diagnostics
 internal import ClientRuntime
 internal import Model
 internal import Platform
 internal import WireMessages
 
 /// The state of every unfenced broker, as the console observed it by sending a request (decision 0151).
-package struct BrokerObservations: Sendable {
-    package enum State: String, Sendable {
+struct BrokerObservations: Sendable {
+    enum State: String, Sendable {
         /// The broker responds and reports no problem.
         case up
         /// The broker responds, but reports that it cannot serve.
@@ -16,21 +17,21 @@ package struct BrokerObservations: Sendable {
     }
 
     /// The reason why each unreachable or not-ready broker is in that state.
-    package fileprivate(set) var problems: [Int32: String] = [:]
+    fileprivate(set) var problems: [Int32: String] = [:]
     fileprivate var states: [Int32: State] = [:]
     /// The age of the topology's metadata, or nil if the broker that supplied the metadata does not report its age.
-    package fileprivate(set) var metadataAge: Duration?
+    fileprivate(set) var metadataAge: Duration?
     /// True if the broker that supplied the topology has lost contact with the controller.
-    package fileprivate(set) var isMetadataStale = false
+    fileprivate(set) var isMetadataStale = false
     /// True if two brokers have different metadata at the same offset.
-    package fileprivate(set) var hasDivergedMetadata = false
+    fileprivate(set) var hasDivergedMetadata = false
     /// The number of partitions whose leader reports that it has no usable log.
-    package fileprivate(set) var unusableLogCount = 0
+    fileprivate(set) var unusableLogCount = 0
 
-    package func state(of broker: Int32) -> State { states[broker] ?? .down }
+    func state(of broker: Int32) -> State { states[broker] ?? .down }
 
     /// The brokers that the metadata lists as running, but that do not respond.
-    package var unreachable: Set<Int32> { Set(states.filter { $0.value == .unreachable }.keys) }
+    var unreachable: Set<Int32> { Set(states.filter { $0.value == .unreachable }.keys) }
 }
 
 /// A monitor that probes each broker directly. The metadata alone does not show whether a broker is running, because
@@ -109,27 +110,18 @@ actor BrokerMonitor {
         let obsolete = probes.values
         probes = current
         for probe in obsolete { await probe.admin.close() }
-        return await withTaskGroup(of: (Int32, Result<ClusterDescription, ClientError>).self) {
-            group in
-            for (id, probe) in current {
-                group.addTask { (id, await Self.response(probe.response)) }
-            }
-            var responses: [(Int32, Result<ClusterDescription, ClientError>)] = []
-            for await response in group { responses.append(response) }
-            return responses
-        }
+        return await concurrently(Array(current)) { probe throws(ClientError) in
+            try await Self.response(probe.value.response)
+        }.map { ($0.key, $1) }
     }
 
     /// Returns a recent response without much delay, or waits for a response if there is no recent response.
-    private static func response(_ cached: Cached<Result<ClusterDescription, ClientError>>) async
-        -> Result<ClusterDescription, ClientError>
+    private static func response(_ cached: Cached<Result<ClusterDescription, ClientError>>)
+        async throws(ClientError) -> ClusterDescription
     {
-        if let recent = await cached.value(
-            waitingAtMost: .milliseconds(50), staleMax: responseAgeMax)
-        {
-            return recent
-        }
-        do { return try await cached.value() } catch { return .failure(error) }
+        let recent = await cached.value(waitingAtMost: .milliseconds(50), staleMax: responseAgeMax)
+        if let recent { return try recent.get() }
+        return try await cached.value().get()
     }
 
     private func makeProbe(_ address: ServerAddress) -> Probe {

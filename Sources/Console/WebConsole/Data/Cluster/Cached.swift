@@ -1,9 +1,10 @@
-package import ClientRuntime
-package import Model
+internal import Diagnostics
+internal import ClientRuntime
+internal import Model
 internal import Platform
 
 /// A value that is loaded on demand and reused for a short time. Concurrent callers share one load.
-package actor Cached<Value: Sendable> {
+actor Cached<Value: Sendable> {
     private let maxAge: Duration
     private let isCurrent: (@Sendable (Value, Instant) async -> Bool)?
     private let load: @Sendable () async throws(ClientError) -> Value
@@ -13,7 +14,7 @@ package actor Cached<Value: Sendable> {
 
     /// Creates a cache. For a value that is older than `maxAge`, `value()` passes the value and its load time to
     /// `isCurrent`, and reuses the value if the result is true.
-    package init(
+    init(
         maxAge: Duration, isCurrent: (@Sendable (Value, Instant) async -> Bool)? = nil,
         load: @escaping @Sendable () async throws(ClientError) -> Value
     ) {
@@ -21,7 +22,7 @@ package actor Cached<Value: Sendable> {
     }
 
     /// Returns the value, or throws the error, of a load that completed within `maxAge`.
-    package func value() async throws(ClientError) -> Value {
+    func value() async throws(ClientError) -> Value {
         if let latest, SystemClock.monotonic() - latest.at < maxAge {
             return try latest.result.get()
         }
@@ -35,7 +36,7 @@ package actor Cached<Value: Sendable> {
 
     /// Returns the value, waiting at most `limit` for a load. If the load takes longer, the previous value is returned,
     /// provided that it was loaded within `staleMax`. Returns nil if the latest load failed or is too old.
-    package func value(waitingAtMost limit: Duration, staleMax: Duration) async -> Value? {
+    func value(waitingAtMost limit: Duration, staleMax: Duration) async -> Value? {
         let start = SystemClock.monotonic()
         if latest.map({ start - $0.at >= maxAge }) ?? true { startLoading() }
         while loading != nil, SystemClock.monotonic() - start < limit {
@@ -47,7 +48,7 @@ package actor Cached<Value: Sendable> {
     }
 
     /// Discards the value, and the result of a load that is in flight.
-    package func invalidate() {
+    func invalidate() {
         (latest, loading) = (nil, nil)
         generation += 1
     }
@@ -65,18 +66,5 @@ package actor Cached<Value: Sendable> {
         }
         loading = task
         return task
-    }
-}
-
-extension Result where Success: Sendable, Failure == ClientError {
-    /// Captures the outcome of a client operation.
-    package init(of operation: @Sendable () async throws(ClientError) -> Success) async {
-        do { self = .success(try await operation()) } catch { self = .failure(error) }
-    }
-
-    /// The value, or nil after a failure. Use it only for data that the console shows as unknown.
-    package var success: Success? {
-        guard case .success(let value) = self else { return nil }
-        return value
     }
 }

@@ -1,17 +1,18 @@
+internal import Diagnostics
 internal import ClientCore
-package import ClientRuntime
-package import Model
+internal import ClientRuntime
+internal import Model
 internal import Wire
 internal import WireMessages
 
 /// The measurement of how many records followers are behind their leaders.
-package enum FollowerLag {
+enum FollowerLag {
     /// The special replica ID with which ListOffsets may query a follower. The response then contains the follower's
     /// log end offset.
     private static let debuggingReplicaID: Int32 = -2
 
     /// Returns the lag of each replica in records, or nil if its broker or the leader did not respond.
-    package static func load(
+    static func load(
         _ replicas: [(partition: TopicPartition, broker: Int32)], in topology: Topology,
         using admin: Admin
     ) async -> [Int64?] {

@@ -1,3 +1,4 @@
+internal import Diagnostics
 internal import Bytes
 internal import ClientRuntime
 internal import Model

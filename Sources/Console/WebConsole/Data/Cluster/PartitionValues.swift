@@ -1,14 +1,15 @@
-package import ClientRuntime
-package import Model
+internal import Diagnostics
+internal import ClientRuntime
+internal import Model
 internal import Wire
 internal import WireMessages
 
 /// A non-negative number, such as an offset or a size, for each partition of some topics.
-package struct PartitionValues: Sendable {
+struct PartitionValues: Sendable {
     /// The values by topic and partition number. An unknown value is -1.
     private var values: [Identifier: [Int64]] = [:]
 
-    package init(of topics: [Topology.Topic] = []) {
+    init(of topics: [Topology.Topic] = []) {
         for topic in topics {
             values[topic.name] = Array(repeating: -1, count: topic.partitions.count)
         }
@@ -16,7 +17,7 @@ package struct PartitionValues: Sendable {
 
     /// The value for a partition, or nil if the value is unknown. The setter ignores negative values and unknown
     /// partitions.
-    package subscript(topic: Identifier, partition: Int32) -> Int64? {
+    subscript(topic: Identifier, partition: Int32) -> Int64? {
         get {
             guard let all = values[topic], all.indices.contains(Int(partition)) else { return nil }
             return all[Int(partition)] < 0 ? nil : all[Int(partition)]
@@ -29,18 +30,18 @@ package struct PartitionValues: Sendable {
         }
     }
 
-    package subscript(partition: TopicPartition) -> Int64? {
+    subscript(partition: TopicPartition) -> Int64? {
         self[partition.topic, partition.partition]
     }
 
     /// Returns the sum of a topic's known values, or nil if no value is known.
-    package func sum(of topic: Identifier) -> Int64? {
+    func sum(of topic: Identifier) -> Int64? {
         let known = values[topic, default: []].filter { (value: Int64) in value >= 0 }
         return known.isEmpty ? nil : known.reduce(0) { $0.addingSaturating($1) }
     }
 
     /// Returns the sum of the increases of a topic's values since `earlier`, or nil if no partition is known in both.
-    package func increase(of topic: Identifier, since earlier: PartitionValues) -> Int64? {
+    func increase(of topic: Identifier, since earlier: PartitionValues) -> Int64? {
         var sum: Int64?
         for (new, old) in zip(values[topic] ?? [], earlier.values[topic] ?? [])
         where new >= 0 && old >= 0 {
@@ -52,7 +53,7 @@ package struct PartitionValues: Sendable {
 
 extension Int64 {
     /// Adds two non-negative numbers. The result is at most `Int64.max`.
-    package func addingSaturating(_ other: Int64) -> Int64 {
+    func addingSaturating(_ other: Int64) -> Int64 {
         let (sum, overflow) = addingReportingOverflow(other)
         return overflow ? .max : sum
     }
@@ -62,7 +63,7 @@ extension PartitionValues {
     /// Looks up an offset for every partition of `topics`, with one concurrent ListOffsets request for each leader.
     ///
     /// Unlike `Admin.listOffsets`, this method does not retry. The offsets of a failed leader remain unknown.
-    package static func offsets(
+    static func offsets(
         _ spec: OffsetSpec, of topics: [Topology.Topic],
         isolation: IsolationLevel = .readUncommitted, using admin: Admin
     ) async -> PartitionValues {
@@ -85,7 +86,7 @@ extension PartitionValues {
             try await admin.send(pair.value, to: .node(BrokerID(pair.key)), within: brokerTimeout)
         }
         var found = PartitionValues(of: topics)
-        for topic in responses.flatMap({ $0.result.success?.message.topics ?? [] }) {
+        for topic in responses.flatMap({ $0.result.value?.message.topics ?? [] }) {
             for entry in topic.partitions where entry.errorCode == .none {
                 found[topic.name, entry.partitionIndex] = entry.offset
             }
@@ -95,24 +96,4 @@ extension PartitionValues {
 }
 
 /// The timeout of requests that go to every broker. It is short, so that one failed broker delays a page only briefly.
-package let brokerTimeout = Duration.seconds(3)
-
-/// Runs `operation` concurrently for each input, and returns the outcomes in input order.
-package func concurrently<Input: Sendable, Output: Sendable>(
-    _ inputs: [Input], _ operation: @escaping @Sendable (Input) async throws(ClientError) -> Output
-) async -> [(input: Input, result: Result<Output, ClientError>)] {
-    await withTaskGroup(of: (Int, Result<Output, ClientError>).self) { group in
-        for (index, input) in inputs.enumerated() {
-            group.addTask {
-                do throws(ClientError) {
-                    return (index, .success(try await operation(input)))
-                } catch {
-                    return (index, .failure(error))
-                }
-            }
-        }
-        var results: [(Int, Result<Output, ClientError>)] = []
-        for await result in group { results.append(result) }
-        return results.sorted { $0.0 < $1.0 }.map { (inputs[$0], $1) }
-    }
-}
+let brokerTimeout = Duration.seconds(3)

@@ -1,3 +1,4 @@
+internal import Diagnostics
 internal import ClientCore
 internal import ClientRuntime
 internal import Model
@@ -5,11 +6,11 @@ internal import Wire
 internal import WireMessages
 
 /// The sizes of the replicas on each broker, in bytes.
-package struct ReplicaSizes: Sendable {
+struct ReplicaSizes: Sendable {
     /// The size of each partition on its leader.
-    package private(set) var ofLeaders: PartitionValues
+    private(set) var ofLeaders: PartitionValues
     /// The total size of the replicas on each broker that responded.
-    package private(set) var ofBrokers: [Int32: Int64] = [:]
+    private(set) var ofBrokers: [Int32: Int64] = [:]
 
     /// Describes the log directories of all brokers. All sizes are unknown if the user may not describe the cluster.
     static func load(_ topology: Topology, using admin: Admin) async -> ReplicaSizes {

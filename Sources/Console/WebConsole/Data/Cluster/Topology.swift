@@ -1,70 +1,70 @@
-package import ClientRuntime
-package import Model
+internal import ClientRuntime
+internal import Model
 internal import Platform
 internal import TextFormats
 internal import Wire
 internal import WireMessages
 
 /// The brokers of a cluster, and the partitions of the topics that one user may describe.
-package struct Topology: Sendable {
-    package struct Partition: Hashable, Sendable {
+struct Topology: Sendable {
+    struct Partition: Hashable, Sendable {
         /// The leader's broker ID, or -1 if the partition has no leader.
-        package let leader: Int32
-        package let leaderEpoch: Int32
-        package let replicas: [Int32]
-        package let isr: [Int32]
+        let leader: Int32
+        let leaderEpoch: Int32
+        let replicas: [Int32]
+        let isr: [Int32]
 
-        package var isUnderReplicated: Bool { isr.count < replicas.count }
+        var isUnderReplicated: Bool { isr.count < replicas.count }
     }
 
-    package struct Topic: Hashable, Sendable {
-        package let name: Identifier
-        package let id: TopicID
-        package let isInternal: Bool
+    struct Topic: Hashable, Sendable {
+        let name: Identifier
+        let id: TopicID
+        let isInternal: Bool
         /// The partitions, indexed by partition number.
-        package let partitions: [Partition]
+        let partitions: [Partition]
     }
 
-    package struct Broker: Hashable, Sendable {
-        package let id: Int32
+    struct Broker: Hashable, Sendable {
+        let id: Int32
         /// The advertised address, or nil if the cluster names the broker only as a replica.
-        package var address: ServerAddress?
-        package var rack: Identifier?
-        package var isUp = false
-        package var leaderCount = 0
-        package var replicaCount = 0
-        package var outOfSyncCount = 0
+        var address: ServerAddress?
+        var rack: Identifier?
+        var isUp = false
+        var leaderCount = 0
+        var replicaCount = 0
+        var outOfSyncCount = 0
     }
 
-    package let time: Timestamp
-    package let clusterID: String
+    let time: Timestamp
+    let clusterID: String
     /// The brokers, including fenced brokers, sorted by ID.
-    package let brokers: [Broker]
+    let brokers: [Broker]
     /// The topics, sorted by name.
-    package let topics: [Topic]
+    let topics: [Topic]
     /// A string that changes when `topics` changes. Only versions from the same process are comparable.
-    package let version: String
+    let version: String
     private let topicIndexes: [Identifier: Int]
     /// The user's operations on the cluster resource, as a bit for each `AclOperation` (KIP-430).
     private let clusterOperations: Int32
     /// The health report of the broker that supplied the metadata, or nil if that broker runs Apache Kafka.
     let source: (report: BrokerHealthReport, receivedAt: Instant)?
 
-    package subscript(name: Identifier) -> Topic? { topicIndexes[name].map { topics[$0] } }
+    subscript(name: Identifier) -> Topic? { topicIndexes[name].map { topics[$0] } }
 
-    package subscript(partition: TopicPartition) -> Partition? {
+    subscript(partition: TopicPartition) -> Partition? {
         guard let all = self[partition.topic]?.partitions,
             all.indices.contains(Int(partition.partition))
         else { return nil }
         return all[Int(partition.partition)]
     }
 
-    package var upBrokers: [BrokerID] { brokers.filter(\.isUp).map { BrokerID($0.id) } }
+    var upBrokers: [BrokerID] { brokers.filter(\.isUp).map { BrokerID($0.id) } }
 
-    package var partitionCount: Int { topics.reduce(0) { $0 + $1.partitions.count } }
+    var partitionCount: Int { topics.reduce(0) { $0 + $1.partitions.count } }
 
     /// Returns true if the user's ACLs allow `operation` on the cluster resource.
-    package func allowsOnCluster(_ operation: AclOperation) -> Bool {
+    func allowsOnCluster(_ operation: AclOperation) -> Bool {
         clusterOperations & (1 << Int32(operation.rawValue)) != 0
     }
 }
@@ -165,7 +165,7 @@ extension Topology {
     }
 
     /// Returns `topics` as the JSON array of `GET /api/cluster`.
-    package var topicsJSON: String {
+    var topicsJSON: String {
         var writer = JSONWriter()
         func write(_ ids: [Int32]) {
             writer.beginArray()
@@ -197,7 +197,7 @@ extension Topology {
     }
 
     /// The numbers of under-replicated partitions and of partitions without a leader.
-    package var problemCounts: (underReplicated: Int, offline: Int) {
+    var problemCounts: (underReplicated: Int, offline: Int) {
         topics.map(\.problemCounts).reduce((0, 0)) { ($0.0 + $1.0, $0.1 + $1.1) }
     }
 }
@@ -219,7 +219,7 @@ extension Topology.Topic {
     }
 
     /// The numbers of under-replicated partitions and of partitions without a leader.
-    package var problemCounts: (underReplicated: Int, offline: Int) {
+    var problemCounts: (underReplicated: Int, offline: Int) {
         (partitions.count(where: \.isUnderReplicated), partitions.count { $0.leader < 0 })
     }
 }

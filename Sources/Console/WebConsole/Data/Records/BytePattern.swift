@@ -1,10 +1,10 @@
 /// A byte string to search for. A search takes time linear in the size of the data (Knuth, Morris and Pratt, 1977).
-package struct BytePattern: Sendable {
+struct BytePattern: Sendable {
     private let bytes: [UInt8]
     /// For each prefix of the pattern, the length of its longest proper prefix that is also its suffix.
     private var borders: [Int]
 
-    package init(_ text: String) {
+    init(_ text: String) {
         bytes = Array(text.utf8)
         borders = Array(repeating: 0, count: bytes.count)
         for index in bytes.indices.dropFirst() {
@@ -12,7 +12,7 @@ package struct BytePattern: Sendable {
         }
     }
 
-    package func occurs(in data: [UInt8]) -> Bool {
+    func occurs(in data: [UInt8]) -> Bool {
         var (matched, index) = (0, 0)
         while matched < bytes.count, index < data.count {
             matched = advance(matched, by: data[index])

@@ -1,10 +1,10 @@
 /// The quoting of untrusted text in a CSV file (RFC 4180).
-package enum CSVField {
+enum CSVField {
     /// Returns `text` as a quoted field, with `'` before everything that a spreadsheet could evaluate as a formula.
     ///
     /// A spreadsheet that expects semicolons or tabs as separators ignores the quotes of a later field. A cell can then
     /// also start after such a separator or after a line break.
-    package static func quoted(_ text: String) -> String {
+    static func quoted(_ text: String) -> String {
         var field = "\"".unicodeScalars
         var mayStartCell = true
         for scalar in text.unicodeScalars {

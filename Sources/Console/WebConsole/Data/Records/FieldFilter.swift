@@ -3,9 +3,9 @@ internal import TextFormats
 /// Conditions on the fields of a record, such as `value.total > 100 and headers.source = web`.
 ///
 /// A filter only compares values, so its cost is linear in the size of the record. docs/console-api.md has the grammar.
-package struct FieldFilter: Sendable {
-    package struct SyntaxError: Error, Hashable {
-        package let message: String
+struct FieldFilter: Sendable {
+    struct SyntaxError: Error, Hashable {
+        let message: String
     }
 
     enum Root: String {
@@ -39,7 +39,7 @@ package struct FieldFilter: Sendable {
 
     let conditions: [Condition]
 
-    package init(parsing text: String) throws(SyntaxError) {
+    init(parsing text: String) throws(SyntaxError) {
         var parser = Parser(rest: text[...])
         var conditions: [Condition] = []
         repeat {

@@ -1,13 +1,13 @@
 /// The limits on the memory that reading, decoding and exporting records may use (decision 0174).
 ///
 /// The limits have their full size in a process that may use 512 MiB. They shrink in proportion to a smaller limit.
-package struct RecordLimits: Sendable {
+struct RecordLimits: Sendable {
     private static let fullSizeMemoryBytes = 512 << 20
 
     private let memoryBytes: Int
 
     /// - Parameter memoryBytes: The memory limit of the process, or nil if the process has no limit.
-    package init(memoryBytes: Int? = nil) {
+    init(memoryBytes: Int? = nil) {
         self.memoryBytes = min(max(memoryBytes ?? .max, 16 << 20), Self.fullSizeMemoryBytes)
     }
 

@@ -1,11 +1,11 @@
-package import Bytes
-package import ClientRuntime
-package import Model
-package import Records
+internal import Bytes
+internal import ClientRuntime
+internal import Model
+internal import Records
 
 /// The parameters of one bounded read of a topic.
-package struct RecordQuery: Sendable {
-    package enum Start: Sendable {
+struct RecordQuery: Sendable {
+    enum Start: Sendable {
         /// The last `limit` records, or the last matches among recent records.
         case newest
         case earliest
@@ -17,27 +17,27 @@ package struct RecordQuery: Sendable {
     }
 
     /// The partition to read, or nil for all partitions.
-    package var partition: Int32?
-    package var start = Start.newest
-    package var isolation = IsolationLevel.readUncommitted
+    var partition: Int32?
+    var start = Start.newest
+    var isolation = IsolationLevel.readUncommitted
     /// The byte patterns that the key, a header and the value must contain. A header is searched as `name=value`.
-    package var key, header, value: BytePattern?
+    var key, header, value: BytePattern?
     /// The conditions on the fields of the decoded key, the decoded value and the headers.
-    package var filter: FieldFilter?
-    package var keyDecoder = DataDecoder.automatic
-    package var valueDecoder = DataDecoder.automatic
+    var filter: FieldFilter?
+    var keyDecoder = DataDecoder.automatic
+    var valueDecoder = DataDecoder.automatic
     /// The maximum number of records to return.
-    package var limit = 50
-    /// The read ends once the returned records have this many bytes. Their decoded forms may have twice as many.
-    package var returnedBytesMax: Int
-    /// The read ends once it has scanned this many decompressed or decoded bytes.
-    package var scannedBytesMax = 16 << 20
-    package var timeLimit = Duration.seconds(2)
+    var limit = 50
+    /// The size in bytes of the returned records at which the read ends. The decoded forms may be twice as large.
+    var returnedBytesMax: Int
+    /// The number of decompressed or decoded bytes after which the scan ends.
+    var scannedBytesMax = 16 << 20
+    var timeLimit = Duration.seconds(2)
     let limits: RecordLimits
     /// Returns true once the client has disconnected. The read then stops, and its result is incomplete.
     let isCancelled: @Sendable () -> Bool
 
-    package init(limits: RecordLimits, isCancelled: @escaping @Sendable () -> Bool) {
+    init(limits: RecordLimits, isCancelled: @escaping @Sendable () -> Bool) {
         (self.limits, self.isCancelled, returnedBytesMax) = (limits, isCancelled, limits.pageBytes)
     }
 
@@ -45,7 +45,7 @@ package struct RecordQuery: Sendable {
 }
 
 /// The result of decoding a key or value.
-package enum DecodedData: Sendable {
+enum DecodedData: Sendable {
     /// The value as compact JSON, and the ID and type of its schema. A schema that a GUID identifies has no ID.
     case json(String, schemaID: Int32?, schemaType: String, name: String?)
     /// The compact JSON of a number, a UUID or a record of an internal topic.
@@ -54,7 +54,7 @@ package enum DecodedData: Sendable {
     case failure(String)
 
     /// The decoded value, or nil if decoding failed.
-    package var json: String? {
+    var json: String? {
         switch self {
         case .json(let text, _, _, _), .withoutSchema(let text): text
         case .failure: nil
@@ -70,18 +70,18 @@ package enum DecodedData: Sendable {
 }
 
 /// A function that decodes a key or value. It returns nil if the data does not name a schema.
-package typealias SchemaDecoding =
+typealias SchemaDecoding =
     @Sendable (_ data: SharedBytes, _ isKey: Bool, _ headers: [RecordHeader]) async -> DecodedData?
 
 /// A record that matched a query.
-package struct FoundRecord: Sendable {
-    package let partition: Int32
-    package var record: Record
-    package var decodedKey: DecodedData?
-    package var decodedValue: DecodedData?
+struct FoundRecord: Sendable {
+    let partition: Int32
+    var record: Record
+    var decodedKey: DecodedData?
+    var decodedValue: DecodedData?
 
     /// The size in bytes of the key, the value, the headers and the decoded forms.
-    package var size: Int {
+    var size: Int {
         (record.key?.count ?? 0) + (record.value?.count ?? 0) + record.headerBytes.count
             + decodedSize
     }
@@ -93,16 +93,15 @@ package struct FoundRecord: Sendable {
 }
 
 /// The result of one bounded read.
-package struct RecordPage: Sendable {
+struct RecordPage: Sendable {
     /// The matching records. Each partition's records are in offset order, and the partitions are merged by timestamp.
-    package var records: [FoundRecord] = []
+    var records: [FoundRecord] = []
     /// The next offset of each selected partition, or nil if it is unknown because the leader is unavailable.
-    package var cursor: [Int64?] = []
+    var cursor: [Int64?] = []
     /// The number of offsets between the cursor and the ends of the partitions that could be read.
-    package var remaining: Int64 = 0
-    package var scannedCount = 0
-    package var scannedBytes = 0
-    package var warnings: [String] = []
+    var remaining: Int64 = 0
+    var scannedCount = 0
+    var scannedBytes = 0
+    var warnings: [String] = []
 
-    package init() {}
 }

@@ -1,18 +1,18 @@
 internal import Bytes
-package import ClientRuntime
+internal import ClientRuntime
 internal import Model
 internal import Platform
 internal import Records
 internal import WireMessages
 
 /// The actor on which all reads of records run, so that together they use at most one processor.
-@globalActor package actor ScanActor {
-    package static let shared = ScanActor()
+@globalActor actor ScanActor {
+    static let shared = ScanActor()
 }
 
 /// The executor of one `RecordQuery`. Each round of the scan sends one Fetch request to each leader.
-@ScanActor package final class RecordScanner {
-    /// The number of offsets before the end that a search for the newest matches covers, in all partitions together.
+@ScanActor final class RecordScanner {
+    /// The number of most recent offsets, summed over all partitions, that a search for the newest matches scans.
     private static let recentOffsets = 20_000
     private static let warningsMax = 10
     /// The maximum number of headers of a record. A compressed record of 32 KiB can contain 16 million headers, which
@@ -58,7 +58,7 @@ internal import WireMessages
     /// Reads one page of `topic`. The query's partition must exist.
     ///
     /// - Throws: An authorization error. Other failures of single partitions become warnings.
-    package static func read(
+    static func read(
         _ query: RecordQuery, of topic: Topology.Topic, using admin: Admin, decode: SchemaDecoding?
     ) async throws(ClientError) -> RecordPage {
         let fetcher = PartitionFetcher(admin: admin, topic: topic, isolation: query.isolation)

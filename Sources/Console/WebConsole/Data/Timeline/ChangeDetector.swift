@@ -1,12 +1,12 @@
 internal import ClientRuntime
 internal import Model
 internal import Platform
-package import Telemetry
+internal import Telemetry
 
 /// A detector of cluster changes that compares consecutive topologies, for a console that has no access to the metadata
 /// log.
-package actor ChangeDetector {
-    package private(set) var log = ClusterChangeLog()
+actor ChangeDetector {
+    private(set) var log = ClusterChangeLog()
     private var previous: Topology?
     private var controllerEpoch: Term?
 

@@ -1,7 +1,7 @@
-package import ClientRuntime
-package import Model
+internal import ClientRuntime
+internal import Model
 internal import Platform
-package import Telemetry
+internal import Telemetry
 internal import Wire
 internal import WireMessages
 
@@ -9,7 +9,7 @@ internal import WireMessages
 ///
 /// A Metadata request for a missing topic fails with an authorization error if the user may not describe it. The
 /// results are cached, because the broker logs each denial.
-package actor DeletedTopics {
+actor DeletedTopics {
     private static let namesMax = 1_000
     private static let maxAge = Duration.minutes(1)
 
@@ -20,8 +20,7 @@ package actor DeletedTopics {
     init(_ admin: Admin) { self.admin = admin }
 
     /// Returns the most recently deleted topics in `log` that the user may describe.
-    package func describable(in log: ClusterChangeLog) async throws(ClientError) -> Set<Identifier>
-    {
+    func describable(in log: ClusterChangeLog) async throws(ClientError) -> Set<Identifier> {
         if SystemClock.monotonic() >= expiry {
             (isDescribable, expiry) = ([:], SystemClock.monotonic() + Self.maxAge)
         }

@@ -1,9 +1,10 @@
+internal import Diagnostics
 internal import InternalRecords
-package import Model
-package import Telemetry
+internal import Model
+internal import Telemetry
 
 /// The list of events that one user may see, built from a cluster's changes and its groups' rebalances.
-package struct Timeline {
+struct Timeline {
     /// The maximum time between two events with the same summary and cause that are merged into one event.
     private static let mergeWindow = Duration.seconds(5)
 
@@ -14,18 +15,18 @@ package struct Timeline {
     private var mergeTargets: [String: Int] = [:]
 
     /// Creates an empty timeline. `showsTopic` returns true for the topics that events may name or count.
-    package init(limit: Int, showsTopic: @escaping (Identifier) -> Bool) {
+    init(limit: Int, showsTopic: @escaping (Identifier) -> Bool) {
         (self.limit, self.showsTopic) = (limit, showsTopic)
     }
 
     /// The newest `limit` events, newest first.
-    package var newestEvents: [TimelineEvent] {
+    var newestEvents: [TimelineEvent] {
         // The sort is stable, so a consequence stays above its cause.
         Array(events.sorted { $0.time > $1.time }.prefix(limit))
     }
 
     /// Adds the events of `log`. Call this method at most once, before `addRebalances`.
-    package mutating func add(_ log: ClusterChangeLog, showsBrokers: Bool, showsController: Bool) {
+    mutating func add(_ log: ClusterChangeLog, showsBrokers: Bool, showsController: Bool) {
         for (index, change) in log.changes.enumerated().reversed() where events.count < limit {
             var found = change.transitions.compactMap { event(for: $0, in: change) }
             found += topicEvents(change.createdTopics, "created")
@@ -49,7 +50,7 @@ package struct Timeline {
     }
 
     /// Adds the rebalances of `groups`, or of all sampled groups if `groups` is nil.
-    package mutating func addRebalances(of sample: UsageSample, groups: Set<Identifier>?) {
+    mutating func addRebalances(of sample: UsageSample, groups: Set<Identifier>?) {
         let shown = sample.rebalances.lazy.filter { groups?.contains($0.group) ?? true }
         for (group, rebalance) in shown.prefix(limit) {
             let member = rebalance.memberID.isEmpty ? "" : " (\(rebalance.memberID))"

@@ -1,35 +1,34 @@
-package import Model
-package import Telemetry
+internal import Model
+internal import Telemetry
 
 /// One entry of the console's timeline.
-package struct TimelineEvent: Sendable {
-    package enum Kind: String, Sendable {
+struct TimelineEvent: Sendable {
+    enum Kind: String, Sendable {
         case controller, broker, election, isr, reassignment, topic, rebalance
     }
 
-    package enum Severity: String, Sendable { case info, warning, error }
+    enum Severity: String, Sendable { case info, warning, error }
 
-    /// The maximum number of partitions that an event lists.
     static let listedMax = 20
 
-    package var id: String
-    package var time: Timestamp
-    package let kind: Kind
-    package let severity: Severity
+    var id: String
+    var time: Timestamp
+    let kind: Kind
+    let severity: Severity
     /// The text of the event. For an event about partitions, `summary` puts the partition or the count in front of this
     /// text.
     let action: String
-    package let cause: String
-    package var broker: BrokerID?
-    package var group: Identifier?
-    package var partitionCount = 0
-    package var partitions:
+    let cause: String
+    var broker: BrokerID?
+    var group: Identifier?
+    var partitionCount = 0
+    var partitions:
         [(
             partition: TopicPartition, before: ClusterChange.PartitionState,
             after: ClusterChange.PartitionState
         )] = []
 
-    package var summary: String {
+    var summary: String {
         switch partitionCount {
         case 0: action
         case 1: "Partition \(partitions[0].partition) \(action)"

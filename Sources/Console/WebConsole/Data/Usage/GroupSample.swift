@@ -1,14 +1,15 @@
+internal import Diagnostics
 internal import Bytes
-package import ClientRuntime
+internal import ClientRuntime
 internal import InternalRecords
-package import Model
+internal import Model
 internal import Wire
 internal import WireMessages
 
 /// A group and the broker that coordinates it.
-package struct ListedGroup: Sendable {
-    package let listing: GroupListing
-    package let coordinator: BrokerID
+struct ListedGroup: Sendable {
+    let listing: GroupListing
+    let coordinator: BrokerID
 
     /// Lists the groups that the user may describe, sorted by ID. The groups of a failed broker are missing.
     ///
@@ -19,7 +20,7 @@ package struct ListedGroup: Sendable {
         let responses = await concurrently(topology.upBrokers) { broker throws(ClientError) in
             try await admin.listGroups(on: broker)
         }
-        if responses.allSatisfy({ $0.result.success == nil }) {
+        if responses.allSatisfy({ $0.result.value == nil }) {
             _ = try responses.first?.result.get()
         }
         var groups: [Identifier: ListedGroup] = [:]
@@ -33,26 +34,25 @@ package struct ListedGroup: Sendable {
 }
 
 /// The state of one group at the time of a sample.
-package struct GroupSample: Sendable {
-    /// The maximum number of groups in one request.
+struct GroupSample: Sendable {
     private static let batchSize = 200
     /// The maximum number of share groups of one broker whose offsets a sample loads. Each share group needs its own
     /// request.
     private static let singleRequestsMax = 100
 
     /// The committed offsets, or the start offsets of a share group.
-    package var committed: [(partition: TopicPartition, offset: Int64)] = []
+    var committed: [(partition: TopicPartition, offset: Int64)] = []
     /// The topics of `committed`, sorted.
-    package var topics: [Identifier] = []
-    package var memberCount: Int?
+    var topics: [Identifier] = []
+    var memberCount: Int?
     /// The recent rebalances, oldest first. Only Martlet reports them.
     var rebalances: [GroupHistory.Rebalance] = []
     /// The total lag in records, or nil if it is unknown.
-    package var lag: Int64?
+    var lag: Int64?
     /// False if `lag` is unknown, or omits a partition whose end offset is unknown.
     var isLagComplete = false
     /// The age of the oldest unconsumed record that was looked up, or nil if it is unknown.
-    package var lagSeconds: Double?
+    var lagSeconds: Double?
 
     /// Loads the offsets, member counts and rebalances of `groups`. A value that cannot be loaded remains unknown.
     static func load(_ groups: [ListedGroup], using admin: Admin) async -> [Identifier: GroupSample]
@@ -61,7 +61,7 @@ package struct GroupSample: Sendable {
         let parts = await concurrently(Array(byBroker)) { pair throws(ClientError) in
             await load(pair.value.map(\.listing), at: pair.key, admin)
         }
-        return parts.reduce(into: [:]) { $0.merge($1.result.success ?? [:]) { $1 } }
+        return parts.reduce(into: [:]) { $0.merge($1.result.value ?? [:]) { $1 } }
     }
 
     private static func load(
@@ -75,11 +75,13 @@ package struct GroupSample: Sendable {
                     batch.filter { isIncluded($0.type) }.map(\.id)
                 }
                 try await addOffsets(ids { $0 != "Share" }, at: broker, admin, to: &samples)
-                try await addClassic(
-                    ids { $0 == "Classic" || $0.isEmpty }, at: broker, admin, to: &samples)
-                try await addConsumer(ids { $0 == "Consumer" }, at: broker, admin, to: &samples)
-                try await addShare(ids { $0 == "Share" }, at: broker, admin, to: &samples)
-                try await addStreams(ids { $0 == "Streams" }, at: broker, admin, to: &samples)
+                for type in ["Classic", "Consumer", "Share", "Streams"] {
+                    let selected = ids { ($0.isEmpty ? "Classic" : $0) == type }
+                    for group in try await describe(selected, ofType: type, at: broker, admin) {
+                        samples[group.id, default: GroupSample()].memberCount = group.memberCount
+                        samples[group.id]?.rebalances = group.rebalances
+                    }
+                }
             }
         } catch {
             // The broker is failing. The next sample queries the new coordinators for the remaining groups.
@@ -130,66 +132,49 @@ package struct GroupSample: Sendable {
         }
     }
 
-    private static func addClassic(
-        _ ids: [Identifier], at broker: BrokerID, _ admin: Admin,
-        to samples: inout [Identifier: GroupSample]
-    ) async throws(ClientError) {
-        guard !ids.isEmpty else { return }
-        var request = DescribeGroupsRequest()
-        (request.groups, request.unknownTaggedFields) = (ids, [GroupHistory.requestField])
-        for group in try await admin.send(request, to: .node(broker)).message.groups
-        where group.errorCode == .none {
-            try samples[group.groupID, default: GroupSample()]
-                .setMembers(group.members.count, history: group.unknownTaggedFields)
+    /// Returns the member count and the rebalances of groups of one type. A group with an error is omitted.
+    static func describe(
+        _ ids: [Identifier], ofType type: String, at coordinator: BrokerID, _ admin: Admin
+    ) async throws(ClientError) -> [(
+        id: Identifier, memberCount: Int, rebalances: [GroupHistory.Rebalance]
+    )] {
+        guard !ids.isEmpty else { return [] }
+        let (fields, node) = ([GroupHistory.requestField], RequestDestination.node(coordinator))
+        let groups: [(id: Identifier, error: ErrorCode, members: Int, fields: [RawTaggedField])]
+        switch type {
+        case "Consumer":
+            var request = ConsumerGroupDescribeRequest()
+            (request.groupIDs, request.unknownTaggedFields) = (ids, fields)
+            groups = try await admin.send(request, to: node).message.groups.map {
+                ($0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields)
+            }
+        case "Share":
+            var request = ShareGroupDescribeRequest()
+            (request.groupIDs, request.unknownTaggedFields) = (ids, fields)
+            groups = try await admin.send(request, to: node).message.groups.map {
+                ($0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields)
+            }
+        case "Streams":
+            var request = StreamsGroupDescribeRequest()
+            (request.groupIDs, request.unknownTaggedFields) = (ids, fields)
+            groups = try await admin.send(request, to: node).message.groups.map {
+                ($0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields)
+            }
+        default:
+            var request = DescribeGroupsRequest()
+            (request.groups, request.unknownTaggedFields) = (ids, fields)
+            groups = try await admin.send(request, to: node).message.groups.map {
+                ($0.groupID, $0.errorCode, $0.members.count, $0.unknownTaggedFields)
+            }
         }
-    }
-
-    private static func addConsumer(
-        _ ids: [Identifier], at broker: BrokerID, _ admin: Admin,
-        to samples: inout [Identifier: GroupSample]
-    ) async throws(ClientError) {
-        guard !ids.isEmpty else { return }
-        var request = ConsumerGroupDescribeRequest()
-        (request.groupIDs, request.unknownTaggedFields) = (ids, [GroupHistory.requestField])
-        for group in try await admin.send(request, to: .node(broker)).message.groups
-        where group.errorCode == .none {
-            try samples[group.groupID, default: GroupSample()]
-                .setMembers(group.members.count, history: group.unknownTaggedFields)
-        }
-    }
-
-    private static func addShare(
-        _ ids: [Identifier], at broker: BrokerID, _ admin: Admin,
-        to samples: inout [Identifier: GroupSample]
-    ) async throws(ClientError) {
-        guard !ids.isEmpty else { return }
-        var request = ShareGroupDescribeRequest()
-        (request.groupIDs, request.unknownTaggedFields) = (ids, [GroupHistory.requestField])
-        for group in try await admin.send(request, to: .node(broker)).message.groups
-        where group.errorCode == .none {
-            try samples[group.groupID, default: GroupSample()]
-                .setMembers(group.members.count, history: group.unknownTaggedFields)
-        }
-    }
-
-    private static func addStreams(
-        _ ids: [Identifier], at broker: BrokerID, _ admin: Admin,
-        to samples: inout [Identifier: GroupSample]
-    ) async throws(ClientError) {
-        guard !ids.isEmpty else { return }
-        var request = StreamsGroupDescribeRequest()
-        (request.groupIDs, request.unknownTaggedFields) = (ids, [GroupHistory.requestField])
-        for group in try await admin.send(request, to: .node(broker)).message.groups
-        where group.errorCode == .none {
-            try samples[group.groupID, default: GroupSample()]
-                .setMembers(group.members.count, history: group.unknownTaggedFields)
-        }
-    }
-
-    private mutating func setMembers(_ count: Int, history: [RawTaggedField]) throws(ClientError) {
-        memberCount = count
-        do { rebalances = try GroupHistory(in: history)?.rebalances ?? [] } catch {
-            throw .malformedResponse(api: "DescribeGroups", error)
+        return try groups.filter { $0.error == .none }.map { group throws(ClientError) in
+            do throws(DecodeError) {
+                return (
+                    group.id, group.members, try GroupHistory(in: group.fields)?.rebalances ?? []
+                )
+            } catch {
+                throw .malformedResponse(api: "DescribeGroups", error)
+            }
         }
     }
 }

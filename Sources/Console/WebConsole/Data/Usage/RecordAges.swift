@@ -1,12 +1,12 @@
 internal import ClientRuntime
-package import Model
+internal import Model
 internal import Platform
 
 /// A cache of the timestamps of the records at committed offsets, from which the console computes the lag in seconds.
 ///
 /// Each cache miss fetches one batch. The caller limits the number of fetches, and a stalled group needs no further
 /// fetch.
-package actor RecordAges {
+actor RecordAges {
     /// A record's position. The topic ID distinguishes a topic from an earlier topic with the same name.
     private struct Position: Hashable {
         let topic: TopicID
@@ -31,7 +31,7 @@ package actor RecordAges {
     /// look-up failed or exceeded a limit.
     ///
     /// - Parameter fetchesMax: The maximum number of look-ups that are not served from the cache.
-    package func ages(
+    func ages(
         at offsets: [(partition: TopicPartition, offset: Int64)], in topology: Topology,
         fetchesMax: Int, until deadline: Instant
     ) async -> [TopicPartition: Double] {

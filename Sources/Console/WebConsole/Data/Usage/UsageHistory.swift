@@ -1,31 +1,31 @@
-package import Model
+internal import Model
 
 /// The throughput and consumer lag of the last hour, for the console's charts.
 ///
 /// When the history exceeds a limit, it halves the resolution of its older half.
-package struct UsageHistory: Sendable {
+struct UsageHistory: Sendable {
     /// The values of one sample. Idle topics and groups without lag are omitted.
-    package struct Point: Sendable {
-        package let time: Timestamp
-        package let cluster: Throughput
-        package let topics: [Identifier: Throughput]
-        package let groups: [Identifier: (lag: Int64, seconds: Double?)]
+    struct Point: Sendable {
+        let time: Timestamp
+        let cluster: Throughput
+        let topics: [Identifier: Throughput]
+        let groups: [Identifier: (lag: Int64, seconds: Double?)]
         /// The groups whose lag is known. Consecutive points usually share the storage of this set.
         var measuredGroups: Set<Identifier> = []
 
         /// Returns the lag of a group, or nil if the sample could not measure it.
-        package func lag(of group: Identifier) -> (lag: Int64, seconds: Double?)? {
+        func lag(of group: Identifier) -> (lag: Int64, seconds: Double?)? {
             measuredGroups.contains(group) ? groups[group] ?? (0, 0) : nil
         }
     }
 
-    package static let span = Duration.hours(1)
+    static let span = Duration.hours(1)
     static let pointsMax = 360
     /// The limit on the number of topic and group values in all points. Each value takes about 100 bytes.
     static let valuesMax = 60_000
 
     /// The points, oldest first.
-    package private(set) var points: [Point] = []
+    private(set) var points: [Point] = []
 
     mutating func append(_ sample: UsageSample) {
         var cluster = Throughput()

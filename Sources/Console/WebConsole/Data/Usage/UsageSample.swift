@@ -1,17 +1,17 @@
 internal import ClientRuntime
 internal import InternalRecords
-package import Model
+internal import Model
 internal import Platform
 
 /// The rate at which records are appended to a topic, to a broker's partitions, or to the whole cluster.
-package struct Throughput: Hashable, Sendable {
-    package var recordsPerSecond = 0.0
+struct Throughput: Hashable, Sendable {
+    var recordsPerSecond = 0.0
     /// The growth of the leaders' logs, or nil if the user may not describe log directories.
-    package var bytesPerSecond: Double?
+    var bytesPerSecond: Double?
 }
 
 /// The offsets, sizes, throughput and consumer lag of a cluster at one time.
-package struct UsageSample: Sendable {
+struct UsageSample: Sendable {
     /// The maximum number of record look-ups for one group in one sample.
     private static let fetchesPerGroup = 8
     private static let lookUpTime = Duration.milliseconds(250)
@@ -19,18 +19,18 @@ package struct UsageSample: Sendable {
     private static let fetchesPerSecond: Int64 = 20
     private static let firstSampleFetches = 100
 
-    package let time: Timestamp
+    let time: Timestamp
     private let instant: Instant
-    package let starts: PartitionValues
-    package let ends: PartitionValues
-    package let sizes: ReplicaSizes
-    package private(set) var groups: [Identifier: GroupSample]
+    let starts: PartitionValues
+    let ends: PartitionValues
+    let sizes: ReplicaSizes
+    private(set) var groups: [Identifier: GroupSample]
     /// The IDs of the groups that have committed an offset for each topic, sorted.
-    package private(set) var readers: [Identifier: [Identifier]] = [:]
+    private(set) var readers: [Identifier: [Identifier]] = [:]
     /// The throughput of each topic since the previous sample.
-    package private(set) var throughput: [Identifier: Throughput] = [:]
+    private(set) var throughput: [Identifier: Throughput] = [:]
     /// The records per second that were appended to the partitions that each broker leads.
-    package private(set) var brokerRates: [Int32: Double] = [:]
+    private(set) var brokerRates: [Int32: Double] = [:]
     /// The recent rebalances of all groups, newest first.
     private(set) var rebalances: [(group: Identifier, rebalance: GroupHistory.Rebalance)] = []
     /// The index of the group with which the next sample starts its look-ups, so that every group gets a turn.
@@ -122,15 +122,15 @@ package struct UsageSample: Sendable {
 }
 
 /// The lag of one group in records.
-package struct GroupLag: Sendable {
+struct GroupLag: Sendable {
     /// The lag in each partition whose end offset is known.
-    package private(set) var byPartition: [TopicPartition: Int64] = [:]
+    private(set) var byPartition: [TopicPartition: Int64] = [:]
     /// The first unconsumed offset of each lagging partition, in descending order of lag.
-    package private(set) var behind: [(partition: TopicPartition, offset: Int64)] = []
+    private(set) var behind: [(partition: TopicPartition, offset: Int64)] = []
     /// The group's total lag, or nil if the lag of no partition is known.
-    package private(set) var total: Int64?
+    private(set) var total: Int64?
 
-    package init(
+    init(
         _ committed: [(partition: TopicPartition, offset: Int64)], starts: PartitionValues,
         ends: PartitionValues
     ) {

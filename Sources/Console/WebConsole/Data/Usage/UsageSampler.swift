@@ -6,7 +6,7 @@ internal import Platform
 /// after the last request.
 ///
 /// The interval grows with the size of the cluster, so that sampling takes a roughly constant share of a processor.
-package actor UsageSampler {
+actor UsageSampler {
     private static let intervalMin = Duration.seconds(2)
     private static let intervalPerEntry = Duration.milliseconds(1)
     /// The minimum interval while no page is open, and the time after which a page counts as closed.
@@ -17,7 +17,7 @@ package actor UsageSampler {
     private let admin: Admin
     private let topology: Cached<Topology>
     private let groups: Cached<[ListedGroup]>
-    package nonisolated let ages: RecordAges
+    nonisolated let ages: RecordAges
     private var latest: UsageSample?
     private var history = UsageHistory()
     private var lastRequest = Instant.zero
@@ -33,7 +33,7 @@ package actor UsageSampler {
 
     /// Returns the latest sample and the history, and starts sampling. The sample is nil until the first sample is
     /// ready.
-    package func usage(waits: Bool = true) async -> (sample: UsageSample?, history: UsageHistory) {
+    func usage(waits: Bool = true) async -> (sample: UsageSample?, history: UsageHistory) {
         let start = SystemClock.monotonic()
         lastRequest = start
         if task == nil, !isClosed { task = Task(priority: .utility) { await run() } }

@@ -9,7 +9,6 @@ internal import TextFormats
 struct ExampleSearch {
     private static let lengthMax = 300
     private static let branchesMax = 8
-    /// The maximum number of a subschema's `examples` that are tried.
     private static let examplesMax = 20
     private static let generic: [JSONValue] = [
         .string("example"), .integer(1), .bool(true), .null, .array([]), .object([]),

@@ -80,7 +80,6 @@ public struct ProtobufField: Sendable {
             + proto.bytes(10).map { ProtobufOption(name: "json_name", value: .string(Array($0))) }
     }
 
-    /// Converts `snake_case` to `snakeCase`.
     static func camelCase(_ name: some StringProtocol) -> String {
         let words = String(name).split(separator: "_", omittingEmptySubsequences: false)
         return words.prefix(1).joined()

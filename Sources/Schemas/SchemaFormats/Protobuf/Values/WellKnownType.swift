@@ -1,3 +1,4 @@
+internal import Model
 internal import TextFormats
 
 /// A message of the google.protobuf package that has a JSON form of its own.
@@ -35,12 +36,7 @@ enum WellKnownType {
         guard timestampSeconds.contains(seconds), (0...999_999_999).contains(nanos) else {
             throw PayloadError("A Timestamp is outside the years 1 to 9999.")
         }
-        let time = (seconds - timestampSeconds.lowerBound) % 86_400
-        let date = CivilDate(daysSince1970: (seconds - time) / 86_400)
-        let day = "\(padded(date.year, 4))-\(padded(date.month, 2))-\(padded(date.day, 2))"
-        let clock = [time / 3_600, time / 60 % 60, time % 60].map { padded($0, 2) }.joined(
-            separator: ":")
-        return "\(day)T\(clock)\(fraction(nanos))Z"
+        return "\(Timestamp(seconds * 1_000).iso8601.prefix(19))\(fraction(nanos))Z"
     }
 
     static func timestamp(_ text: String) -> ProtobufValue.Fields? {
@@ -89,13 +85,9 @@ enum WellKnownType {
         if case .int(let number) = value { number } else { 0 }
     }
 
-    private static func padded(_ number: Int64, _ width: Int) -> String {
-        String((String(repeating: "0", count: width) + String(number)).suffix(width))
-    }
-
     /// Formats nanoseconds as a fraction with 0, 3, 6 or 9 decimal places.
     private static func fraction(_ nanos: Int64) -> String {
-        var digits = padded(nanos, 9)
+        var digits = String(String(1_000_000_000 + nanos).dropFirst())
         while digits.hasSuffix("000") { digits.removeLast(3) }
         return digits.isEmpty ? "" : "." + digits
     }

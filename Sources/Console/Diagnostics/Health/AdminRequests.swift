@@ -1,0 +1,48 @@
+package import ClientRuntime
+
+extension Result where Success: Sendable, Failure == ClientError {
+    /// Captures the outcome of a client operation.
+    package init(of operation: @Sendable () async throws(ClientError) -> Success) async {
+        do { self = .success(try await operation()) } catch { self = .failure(error) }
+    }
+}
+
+/// Runs `operation` concurrently for each input, and returns the outcomes in input order.
+package func concurrently<Input: Sendable, Output: Sendable>(
+    _ inputs: [Input], _ operation: @escaping @Sendable (Input) async throws(ClientError) -> Output
+) async -> [(input: Input, result: Result<Output, ClientError>)] {
+    let results = await withTaskGroup(of: (Int, Result<Output, ClientError>).self) { group in
+        for (index, input) in inputs.enumerated() {
+            group.addTask {
+                (
+                    index,
+                    await Result(of: { () async throws(ClientError) in try await operation(input) })
+                )
+            }
+        }
+        return await group.reduce(into: []) { $0.append($1) }
+    }
+    return results.sorted { $0.0 < $1.0 }.map { (inputs[$0], $1) }
+}
+
+/// Runs `operation` with an admin client of its own, so that a failed broker cannot delay other requests.
+package func withTemporaryAdmin<Output: Sendable>(
+    _ client: ClientConfiguration, _ runtime: ClientRuntime, timeout: Duration? = nil,
+    _ operation: @Sendable (Admin) async throws(ClientError) -> Output
+) async throws(ClientError) -> Output {
+    var client = client
+    client.operationTimeout = timeout ?? client.operationTimeout
+    let admin = Admin(client, runtime: runtime)
+    let result = await Result(of: { () async throws(ClientError) in try await operation(admin) })
+    await admin.close()
+    return try result.get()
+}
+
+extension Admin {
+    /// Describes the cluster, including its fenced brokers if the server can list them (Kafka 4.0, KIP-1073).
+    func describeClusterWithFencedBrokers() async throws(ClientError) -> ClusterDescription {
+        do { return try await describeCluster(includingFenced: true) } catch .unsupportedVersion {
+            return try await describeCluster()
+        }
+    }
+}
