@@ -78,7 +78,7 @@ class Serializers(WithRegistry):
         )
         self.assertEqual(len(self.client().get_latest_version(f"{topic}-value").schema.references), 1)
 
-    def test_avro_with_a_reference_and_both_framings(self):
+    def test_avro_with_a_reference_round_trips_with_the_id_in_the_prefix_or_a_header(self):
         self.client().register_schema("avro-address", Schema(record_schema("Address", "city"), "AVRO"))
         schema = Schema(
             record_schema("User", {"name": "home", "type": "Address"}),
@@ -93,7 +93,7 @@ class Serializers(WithRegistry):
                 {"home": {"city": "Trondheim"}},
             )
 
-    def test_json_schema_with_a_reference(self):
+    def test_json_schema_with_a_reference_round_trips_through_the_confluent_serializer(self):
         address = {"type": "object", "properties": {"city": {"type": "string"}}}
         self.client().register_schema("json-address", Schema(json.dumps(address), "JSON"))
         schema = Schema(
@@ -108,7 +108,7 @@ class Serializers(WithRegistry):
             {"home": {"city": "Trondheim"}},
         )
 
-    def test_protobuf_with_an_import(self):
+    def test_protobuf_with_an_import_round_trips_through_the_confluent_serializer(self):
         user = protobuf_user_class()
         self.round_trip(
             "protobuf",

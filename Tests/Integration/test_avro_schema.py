@@ -98,7 +98,7 @@ class Text(AvroCase):
             '{"type":"int","a":1,"b":{"x":2,"y":1}}',
         )
 
-    def test_referenced_types_stay_names(self):
+    def test_the_canonical_text_names_referenced_types_instead_of_inlining_them(self):
         references = {
             "a.E": json.dumps(enum("A", namespace="a")),
             "b.R": json.dumps(record(("e", "a.E"), namespace="b")),
@@ -212,11 +212,11 @@ class Differential(AvroCase):
                 self.assertTrue(ours == theirs or has_promotion_first(reader), (seed, ours, theirs))
         self.assertGreater(min(verdicts.count(True), verdicts.count(False)), len(verdicts) // 5)
 
-    def test_a_union_prefers_the_writers_type_to_an_earlier_promotion_as_in_java(self):
+    def test_resolution_selects_the_union_branch_of_the_writers_type_before_a_promoted_type(self):
         resolved = Scenarios(self).call("resolve", schema='["double", "int"]', writer='"int"', payload=long(5))
         self.assertEqual(resolved, long(1) + long(5))
 
-    def test_container_files_are_exchanged_with_fastavro_in_every_codec(self):
+    def test_fastavro_reads_the_container_files_written_with_every_codec(self):
         scenarios, definition = Scenarios(self), record(("n", "long"), ("text", "string"))
         rows = [{"n": number, "text": "row " * 200} for number in range(200)]
         payloads = [write(definition, row) for row in rows]
@@ -305,7 +305,7 @@ class HostileInput(AvroCase):
         self.addCleanup(self.process.communicate)
         self.addCleanup(self.process.kill)
 
-    def test_lengths_that_lie_are_rejected(self):
+    def test_a_declared_length_that_exceeds_the_payload_is_rejected(self):
         nulls, endless = {"type": "array", "items": "null"}, record(("next", "R"))
         for definition, payload, cause in [
             ('"string"', long(2**62), "length"),

@@ -51,7 +51,7 @@ class Login(BrowserTestCase):
         self.log_in("bob")
         browser.shows("You do not have permission")
 
-    def test_an_access_token_logs_in(self):
+    def test_a_user_logs_in_with_an_oauth_access_token(self):
         self.open(self.cluster)
         token = self.cluster.tokens.token("ann", life=600)
         self.browser.fill({"SASL mechanism": "OAUTHBEARER", "Access token": f"{token}\n"})
@@ -184,7 +184,7 @@ class ReadOnly(BrowserTestCase):
 
 
 class CertificateLogin(BrowserTestCase):
-    def test_a_certificate_and_its_key_in_two_files_log_in(self):
+    def test_a_user_logs_in_with_a_certificate_and_a_key_in_separate_files(self):
         browser, cluster = self.browser, self.enterContext(Cluster(1))
         certificates = encrypt(cluster)
         self.open(cluster.start(120))

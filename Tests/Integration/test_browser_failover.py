@@ -125,7 +125,7 @@ class Failover(BrowserTestCase):
         self.browser.until("the offline tile", lambda: self.has_tile(3, "bad-fill"))
         self.browser.row("partitions", {"Topic": "single", "Status": "Offline"})
 
-    def test_a_partition_that_rejects_writes_is_shown_before_other_under_replicated_ones(self):
+    def test_a_partition_below_min_isr_is_shown_before_other_under_replicated_partitions(self):
         for name, assignment in ("available", "1:2:3"), ("blocked", "1:3"):
             self.tool(
                 "topics",

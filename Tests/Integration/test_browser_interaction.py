@@ -161,7 +161,7 @@ class Interaction(BrowserTestCase):
             browser.driver.set_window_rect(**size)
         browser.until("a request", browser.requests)
 
-    def test_the_theme_follows_the_system_until_one_is_selected_and_both_have_readable_text(self):
+    def test_the_theme_follows_the_system_until_the_user_selects_a_theme_and_text_stays_readable(self):
         browser = self.browser
         surfaces, tones = ("page", "surface", "surface-muted", "hover"), ("accent", "good", "warning", "bad")
         pairs = [(text, surface) for text in ("text", "text-muted", *tones) for surface in surfaces]

@@ -77,7 +77,7 @@ class LagLookUps(SingleNodeCase):
             if line.startswith("kafka_network_requestmetrics_requests_total{") and '"Fetch"' in line
         )
 
-    def test_look_ups_are_rate_limited_and_every_group_gets_a_turn(self):
+    def test_timestamp_fetches_for_lag_are_rate_limited_and_reach_every_group(self):
         groups, partitions = 120, 8
         self.fill("behind", groups * partitions, partitions)
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
@@ -127,7 +127,7 @@ class Records(SingleNodeCase):
         [found] = pages[-1]["records"]
         self.assertEqual((found["offset"], found["value"]["size"], found["value"]["truncated"]), (199, 100_003, True))
 
-    def test_following_returns_produced_records_as_text_json_or_base64(self):
+    def test_following_a_topic_returns_new_records_as_text_json_or_base64(self):
         self.console.create_topic("live")
         cursor = self.console.get("records", topic="live", **{"from": "end"})["cursor"]
         self.console.post(
@@ -216,7 +216,7 @@ class Resources(SingleNodeCase):
             ["Topic orders was deleted", "Topic orders was created"],
         )
 
-    def test_lag_size_and_throughput_are_sampled_and_a_reset_commits_its_preview(self):
+    def test_group_lag_is_sampled_and_an_offset_reset_commits_the_previewed_offsets(self):
         console, group = self.console, "../a group?"
         self.fill("lagging", 20, partitions=2, first_time=int(time.time() * 1000) - 3_600_000)
         self.commit(group, "lagging", [4, 10])
@@ -298,7 +298,7 @@ class Resources(SingleNodeCase):
         self.assertEqual([entry["topic"] for entry in group["members"][0]["partitions"]], ["forged"])
         self.assertEqual([(entry["topic"], entry["partition"]) for entry in group["offsets"]], [("forged", 0)])
 
-    def test_users_quotas_and_the_findings_of_doctor(self):
+    def test_the_api_manages_users_and_quotas_and_returns_the_doctor_findings(self):
         console = self.console
         console.post("users/set", name="ann", mechanism="SCRAM-SHA-256", password="secret", confirm="ann")
         console.wait("users", lambda found: [user["name"] for user in found["users"]] == ["ann"])
@@ -404,7 +404,7 @@ class Services(SingleNodeCase):
             mismatch = self.console.try_post("records/produce", topic=kind, value='{"n": "x"}', valueEncoding="schema")
             self.assertEqual(code(mismatch), "invalid_request")
 
-    def test_a_schema_version_is_compared_with_the_one_before(self):
+    def test_a_schema_version_is_compared_with_the_previous_version(self):
         for symbols in ["A", "C"], ["A", "B", "C"]:
             self.register("history", "AVRO", json.dumps({"type": "enum", "name": "E", "symbols": symbols}))
         self.assertIn("history", self.console.get("schemas")["subjects"])
@@ -599,14 +599,14 @@ class Deployments(unittest.TestCase):
         broker.start()
         console.wait("cluster", lambda found: [(b["id"], b["state"]) for b in found["brokers"]] == [(2, "up")])
 
-    def test_a_node_reaches_itself_although_its_advertised_address_is_unreachable(self):
+    def test_the_console_reaches_its_own_node_although_the_advertised_address_is_unreachable(self):
         cluster = self.enterContext(Cluster(1, advertised_listeners="PLAINTEXT://127.0.0.1:1")).start(120)
         console = ConsoleClient(cluster.http_port(1))
         console.create_topic("t")
         console.post("records/produce", topic="t", value="hello")
         self.assertEqual(values(console.get("records", topic="t")), ["hello"])
 
-    def test_a_console_of_its_own_reports_an_unreachable_cluster_and_serves_assets_from_a_folder(self):
+    def test_a_standalone_console_reports_an_unreachable_cluster_and_serves_assets_from_a_folder(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())
         os.mkdir(assets := os.path.join(directory, "assets"))
         for path in os.path.join(assets, "index.html"), os.path.join(directory, "secret.js"):

@@ -116,7 +116,7 @@ class Limits(unittest.TestCase):
         self.assertEqual(status, 200)
         return body, self.console.headers["X-Export-Complete"] == "true"
 
-    def test_small_records_that_decode_to_large_values(self):
+    def test_memory_stays_bounded_when_small_records_decode_to_large_values(self):
         item = {"type": "record", "name": "R", "fields": [{"name": "n" * 1_000, "type": "null"}]}
         prefix = self.register("names-value", "AVRO", json.dumps({"type": "array", "items": item}))
         # The records have at most 9 bytes, and decode to 3 MB or 50 MB.
@@ -132,7 +132,7 @@ class Limits(unittest.TestCase):
                 "too large", self.console.get("records", topic="names", limit=1)["records"][0]["value"]["schemaError"]
             )
 
-    def test_one_record_that_decodes_to_millions_of_values(self):
+    def test_memory_stays_bounded_when_one_record_decodes_to_millions_of_values(self):
         fields = "".join(f"int32 f{number} = {number};" for number in range(1, 100))
         for topic, kind, schema, payload in [
             ("nested", "JSON", "{}", b"[" + b"0," * 10 * MIB + b"0]"),
@@ -147,13 +147,13 @@ class Limits(unittest.TestCase):
             with self.subTest(kind), self.bounded_memory():
                 self.assertTrue(self.console.get("records", topic=topic)["records"][0]["value"]["schemaError"])
 
-    def test_an_export_of_compressed_records_that_grow_when_they_are_escaped(self):
+    def test_an_export_stays_bounded_when_escaping_expands_compressed_records(self):
         self.fill("escaped", [b"\1" * 30 * MIB, b'"' * 7 * MIB] * 4)
         for query in {"format": "csv"}, {"from": "newest"}:
             with self.subTest(query), self.bounded_memory():
                 self.assertFalse(self.export("escaped", **query)[1])
 
-    def test_an_export_of_many_empty_records_in_many_partitions(self):
+    def test_an_export_stays_bounded_with_many_empty_records_in_many_partitions(self):
         self.fill("empty", [None] * 800_000, partitions=10)
         with self.bounded_memory(200):
             self.assertEqual(self.export("empty")[0].count(b"\n"), 100_000)

@@ -119,7 +119,7 @@ class Sessions(unittest.TestCase):
             eventually(lambda: code(session.try_get("topics")) == "login_required", "the session to end", timeout=90)
         current.get("topics")
 
-    def test_one_user_has_a_limited_number_of_credentials_with_their_own_connections(self):
+    def test_the_console_keeps_connections_for_only_a_few_credentials_of_each_user(self):
         sessions = [self.with_token("many", 600 + 10 * number) for number in range(5)]
         self.assertEqual([code(session.try_get("topics")) for session in sessions], ["login_required"] + ["ok"] * 4)
 

@@ -127,7 +127,7 @@ class WithoutAuthentication(unittest.TestCase):
                 self.assertEqual(code(client.try_post(route, **body, confirm=expected)), "read_only", route)
         console("0.0.0.0", "--allow-writes").post("records/produce", topic="t")
 
-    def test_a_probe_is_answered_on_a_connection_that_the_console_has_taken_over(self):
+    def test_a_health_probe_is_answered_on_a_connection_that_was_handed_to_the_console(self):
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=90)
         self.addCleanup(connection.close)
         for target, text in ("/api/session", b"csrfToken"), ("/ready", b"ready"), ("/metrics", b"kafka_server"):
@@ -250,7 +250,7 @@ class NodeSettings(unittest.TestCase):
             node.wait_ready(120)
             check()
 
-    def test_https_protects_the_session_and_probes_stay_plain(self):
+    def test_the_console_uses_https_while_health_probes_stay_on_plain_http(self):
         cluster = self.enterContext(LoginCluster(1, encrypted=True, console_session_timeout_ms=3_000))
         certificates = Certificates(os.path.join(cluster.directory, "console"))
         cluster.nodes[1].write_config(
@@ -432,7 +432,7 @@ class WithAuthentication(unittest.TestCase):
         for token in self.admin.token, ConsoleClient(self.port).session()["csrfToken"]:
             self.assertEqual(code(ann.try_post("logout", {"X_CSRF_Token": token})), "csrf")
 
-    def test_a_token_logs_in_as_its_subject_whatever_name_the_form_contains(self):
+    def test_an_access_token_logs_in_as_its_subject_claim_and_the_entered_name_is_ignored(self):
         client = ConsoleClient(self.port).log_in("node", self.cluster.tokens.token("ann", 600), mechanism="OAUTHBEARER")
         self.assertEqual(client.session()["user"], "ann")
         self.assertEqual([topic["name"] for topic in client.get("topics")["topics"]], ["shared"])
@@ -448,12 +448,12 @@ class WithAuthentication(unittest.TestCase):
         self.assertLessEqual(int(attacker.headers["Retry-After"]), 60)
         self.user("ann")
 
-    def test_a_user_with_many_sessions_ends_only_their_own(self):
+    def test_a_user_who_exceeds_the_session_limit_evicts_only_their_own_sessions(self):
         sessions = [self.user("bob", mechanism="PLAIN") for _ in range(7)]
         self.assertEqual([code(session.try_get("topics")) for session in sessions[::6]], ["login_required", "ok"])
         self.admin.get("topics")
 
-    def test_a_console_of_its_own_asks_for_a_login_instead_of_using_the_configured_password(self):
+    def test_a_standalone_console_requires_a_login_instead_of_using_the_configured_password(self):
         port = start_console(
             self, "--bootstrap-server", self.cluster.bootstrap, "--command-config", self.cluster.properties(*NODE)
         )

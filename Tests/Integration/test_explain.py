@@ -174,7 +174,7 @@ class AnyBroker(Explaining):
         self.explain("partition", "payments:0", "healthy")
         del producer
 
-    def test_a_group_without_members_whose_records_were_deleted(self):
+    def test_explain_reports_an_empty_group_whose_unread_records_were_deleted(self):
         self.cluster.create_topic("events")
         self.produce("events", 20)
         self.commit("archiver", "events", 2)
@@ -240,7 +240,7 @@ class OneBroker(AnyBroker, unittest.TestCase):
         stuck.is_blocked = False
         self.explain("group", "classic", "healthy", "recent-rebalance")
 
-    def test_a_member_that_catches_up_is_distinguished_from_one_that_falls_behind(self):
+    def test_explain_distinguishes_a_member_that_catches_up_from_a_member_that_falls_behind(self):
         self.cluster.create_topic("clicks")
         Member(self, "counter", "clicks", "slow").records_per_poll = 1
         self.produce("clicks", 20000)
@@ -276,7 +276,7 @@ class OneBroker(AnyBroker, unittest.TestCase):
             r"\d because a member joined",
         )
 
-    def test_a_share_group_is_examined(self):
+    def test_explain_reports_the_state_of_a_share_group(self):
         self.cluster.create_topic("jobs")
         self.tool("configs", "--alter", "--group", "workers", "--add-config", "share.auto.offset.reset=earliest")
         self.produce("jobs", 1)
@@ -430,7 +430,7 @@ class MissingAcls(Explaining, unittest.TestCase):
     def tool(self, name, *arguments, **more):
         return self.cluster.tool(name, *arguments, timeout=180, **more)
 
-    def test_a_missing_acl_is_an_error_for_the_subject_and_a_gap_for_other_evidence(self):
+    def test_a_missing_acl_fails_explain_only_if_it_hides_the_examined_topic_or_group(self):
         self.cluster = LoginCluster(
             1,
             super_users="User:node;User:ann",

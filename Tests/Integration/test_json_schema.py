@@ -114,7 +114,7 @@ class Compatibility(SchemaCase):
         (closed({"next": {"$ref": "#"}}), closed({"next": {"$ref": "#"}, "a": STRING})),
     ]
 
-    def test_each_rejection_has_the_kind_a_fix_and_a_record_that_breaks(self):
+    def test_each_incompatibility_reports_its_kind_a_fix_and_an_example_record(self):
         for old, new, kind in self.REJECTED:
             # The change is nested, so that the example needs an enclosing record.
             old, new = (
@@ -128,7 +128,7 @@ class Compatibility(SchemaCase):
                 example = json.loads(found["example"])
                 self.assertEqual((accepts(old, example), accepts(new, example)), (True, False))
 
-    def test_loosening_changes_are_compatible(self):
+    def test_changes_that_loosen_a_constraint_are_backward_compatible(self):
         for old, new in self.ACCEPTED:
             self.assertEqual(self.compare(of(old), of(new)), [], (old, new))
 
@@ -141,7 +141,7 @@ class Compatibility(SchemaCase):
         found = self.compare(of({"type": "array", "items": INTEGER}), of({"type": "array", "items": [INTEGER]}))
         self.assertEqual([entry["kind"] for entry in found], ["ITEM_ADDED_TO_OPEN_CONTENT_MODEL"])
 
-    def test_a_change_in_a_reference_is_found(self):
+    def test_an_incompatible_change_in_a_referenced_schema_is_reported(self):
         root = record({"address": {"$ref": "address.json"}})
         old, new = (
             of(root, references={"address.json": json.dumps(record({"zip": part}))}) for part in (STRING, INTEGER)
@@ -222,7 +222,7 @@ class HostileInput(SchemaCase):
         for text, cause in cases:
             self.assertIn(cause, self.call("parse", schema("JSON", text)).get("schemaError", ""))
 
-    def test_validation_is_bounded(self):
+    def test_validating_against_a_hostile_schema_stops_at_the_step_limit(self):
         doubling = {f"d{level}": {"allOf": [{"$ref": f"#/definitions/d{level + 1}"}] * 2} for level in range(40)}
         cases = [
             ({"pattern": "^(a+)+$"}, "a" * 100_000 + "!", "does not match"),
@@ -235,7 +235,7 @@ class HostileInput(SchemaCase):
             self.assertIn(cause, self.call("encode", of(document), value=json.dumps(instance)).get("payloadError", ""))
         self.assertIn("payload", self.call("encode", of({"multipleOf": 0.5}), value="1e999999999999999999999"))
 
-    def test_comparison_is_bounded(self):
+    def test_comparing_hostile_schemas_stops_at_the_step_limit(self):
         chain = {f"d{level}": record({"a": {"$ref": f"#/definitions/d{level + 1}"}}) for level in range(2000)}
         deep = of({"definitions": {**chain, "d2000": {}}, "$ref": "#/definitions/d0"})
         self.assertEqual(self.compare(deep, deep)[0]["kind"], "COMPARISON_LIMIT_EXCEEDED")

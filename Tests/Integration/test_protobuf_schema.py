@@ -285,7 +285,7 @@ class Compatibility(SchemaCase):
     # The binary encoding cannot show these: the reader skips the field, or never sees the message.
     INVISIBLE = ["MESSAGE_REMOVED", "ONEOF_FIELD_REMOVED", "FIELD_NAMED_TYPE_CHANGED"]
 
-    def test_each_change_has_its_verdict_and_the_reader_misreads_the_example(self):
+    def test_each_incompatible_protobuf_change_is_reported_with_an_example_that_the_reader_misreads(self):
         for old, new, kind in self.CHANGES:
             writer, reader = (
                 proto3(f"message M {{ {body} }} message N {{ int32 n = 9; }} enum E {{ Z = 0; }}")

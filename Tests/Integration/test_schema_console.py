@@ -59,7 +59,7 @@ class ConsoleTools(RegistryCase):
             printed = self.consume(f"{prefix}-console-consumer", kind, 3).stdout.splitlines()
             self.assertEqual([json.loads(line) for line in printed], [LINES[kind], LINES[kind], None])
 
-    def test_keys_schema_ids_files_references_and_confluents_class_names(self):
+    def test_the_console_tools_accept_key_schemas_schema_ids_references_and_confluent_class_names(self):
         self.register("color", "avro", {"type": "enum", "name": "Color", "symbols": ["RED"]})
         path = os.path.join(self.cluster.directory, "value.avsc")
         with open(path, "w") as file:

@@ -25,7 +25,7 @@ class RegistryInBroker(unittest.TestCase):
 
 
 class RestAPI(RegistryInBroker):
-    def test_equal_content_has_one_id_and_one_guid_in_all_subjects(self):
+    def test_an_identical_schema_has_the_same_id_and_guid_in_every_subject(self):
         schema = record_schema("Same", "a")
         first = self.rest.ok("POST", "/subjects/same-1/versions", {"schema": schema})
         self.assertEqual(self.rest.register("same/2", " " + schema), first["id"])
@@ -71,7 +71,7 @@ class RestAPI(RegistryInBroker):
                 result = self.rest.ok("POST", "/compatibility/subjects/levels/versions", {"schema": candidate})
                 self.assertEqual(result, {"is_compatible": expected})
 
-    def test_deletion_has_two_steps_and_does_not_release_an_id(self):
+    def test_hard_deletion_requires_soft_deletion_and_the_schema_id_is_not_reused(self):
         first = self.rest.register("gone", record_schema("Gone", "a"))
         reference = [{"name": "Gone", "subject": "gone", "version": 1}]
         self.rest.register("gone-user", record_schema("User", {"name": "g", "type": "Gone"}), references=reference)
@@ -85,7 +85,7 @@ class RestAPI(RegistryInBroker):
         self.assertEqual(self.rest.error("GET", f"/schemas/ids/{first}"), 40403)
         self.assertGreater(self.rest.register("gone", record_schema("Gone", "a")), first + 1)
 
-    def test_import_mode_keeps_ids_and_each_context_counts_its_own(self):
+    def test_import_mode_preserves_schema_ids_and_each_context_has_its_own_id_counter(self):
         self.rest.ok("PUT", "/contexts/.imported/mode", {"mode": "IMPORT"})
         self.assertEqual(self.rest.register(":.imported:s", '"int"', id=500, version=7), 500)
         self.assertEqual(
@@ -102,7 +102,7 @@ class RestAPI(RegistryInBroker):
         self.assertEqual(self.rest.error("POST", "/subjects/:.imported:s/versions", {"schema": '"double"'}), 42205)
         self.assertEqual(self.rest.register(":.imported:s", '"long"'), 501, "serializers still start")
 
-    def test_metadata_and_rules_are_merged_and_an_alias_redirects(self):
+    def test_configured_metadata_and_rules_are_merged_and_an_alias_redirects_to_its_subject(self):
         rule = {"name": "positive", "kind": "CONDITION", "mode": "WRITE", "type": "CEL", "expr": "message > 0"}
         self.rest.ok(
             "PUT",
@@ -166,7 +166,7 @@ class BadInput(RegistryInBroker):
         self.assertEqual(self.rest.error("POST", "/subjects/:.cycle:c/versions", {"schema": '"int"'}), 42205)
         self.assertEqual(self.rest.register(":.cycle:d", '"int"'), 3, "an import does not use up the IDs")
 
-    def test_a_nested_qualifier_cannot_change_another_context(self):
+    def test_a_subject_with_two_context_prefixes_cannot_change_another_context(self):
         first = self.rest.register(":.victim:s", '"int"')
         self.assertEqual(self.rest.error("POST", "/subjects/:.::.victim:s/versions", {"schema": '"string"'}), 42208)
         self.assertEqual(self.rest.error("PUT", "/mode/:.::.victim:", {"mode": "READONLY"}), 42208)
@@ -252,7 +252,7 @@ class SchemasTool(RegistryInBroker):
             file.flush()
             return run("schemas", *arguments, *[file.name] * bool(schema), "--url", self.rest.url, check=check)
 
-    def test_register_list_get_and_check_with_references(self):
+    def test_the_schemas_tool_registers_lists_gets_and_checks_schemas_with_references(self):
         self.schemas("register", "--subject", "address", schema=record_schema("Address", "city"))
         user = record_schema("User", {"name": "home", "type": "Address"})
         done = self.schemas("register", "--topic", "users", "--reference", "Address=address", schema=user)
@@ -306,7 +306,7 @@ class SchemasTool(RegistryInBroker):
             self.rest.ok("POST", "/subjects/price/versions", {"schema": price(3)})["warnings"][0],
         )
 
-    def test_check_topic_reads_the_records_that_are_in_the_topic(self):
+    def test_check_topic_tests_a_new_schema_against_the_records_in_the_topic(self):
         def colors(*symbols):
             return json.dumps({"type": "enum", "name": "Color", "symbols": symbols})
 

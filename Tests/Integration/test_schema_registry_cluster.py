@@ -217,7 +217,7 @@ class ExistingTopic(unittest.TestCase):
             registry.kill()
             self.assertEqual(registry.start().register("last", record_schema("Last")), len(forged) + 2)
 
-    def test_a_topic_that_retention_would_delete_and_unsupported_settings_stop_the_start(self):
+    def test_the_registry_does_not_start_with_an_uncompacted_topic_or_unsupported_settings(self):
         with Cluster(1) as cluster:
             cluster.start().create_topic("_schemas")
             for settings, message in [

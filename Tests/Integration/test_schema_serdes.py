@@ -256,7 +256,7 @@ class Serdes(RegistryCase):
             self.assertEqual(failure["kind"], "invalidSchema")
             self.assertLess(len(endpoint.requests), 110)
 
-    def test_the_example_aggregates_its_own_order_and_one_from_python(self):
+    def test_the_example_application_aggregates_orders_written_by_swift_and_by_python(self):
         for topic in "orders", "order-totals":
             run(
                 "topics",

@@ -60,7 +60,7 @@ final class ConsoleAPI: Sendable {
             }
         let endpoint = "\(request.method) \(request.segments.joined(separator: "/"))"
         if endpoint == "GET api/session" { return describe(session, access) }
-        if let cause = access.obstacle { throw APIError(.unavailable, cause) }
+        if let cause = access.unavailableReason { throw APIError(.unavailable, cause) }
         guard session != nil || endpoint == "POST api/login" else {
             throw APIError(.loginRequired, "Log in with your credentials for the cluster.")
         }
@@ -96,7 +96,7 @@ final class ConsoleAPI: Sendable {
         case .notFound: throw APIError(.notFound, "The console's API has no such route.")
         case .methodNotAllowed(let allowed): throw APIError(.methodNotAllowed, "Use \(allowed[0]).")
         }
-        let call = Call(
+        let call = APICall(
             parameters: try Parameters(request), identity: session.identity, settings: settings,
             http: http, cancellation: request.cancellation)
         switch route.effect {
@@ -140,8 +140,9 @@ final class ConsoleAPI: Sendable {
         return try await body()
     }
 
-    private func audit(_ request: HTTPRequest, _ call: Call, _ session: Session, failure: APIError?)
-    {
+    private func audit(
+        _ request: HTTPRequest, _ call: APICall, _ session: Session, failure: APIError?
+    ) {
         let action = AuditLog.Action(
             name: request.segments.dropFirst().joined(separator: "/"),
             target: call.parameters.auditTarget(hasSucceeded: failure == nil),
@@ -157,7 +158,7 @@ final class ConsoleAPI: Sendable {
         let requiresLogin = access.requiresLogin
         let readOnlyReason = settings.readOnlyReason(requiresLogin: requiresLogin)
         var notice: String?
-        if let cause = access.obstacle {
+        if let cause = access.unavailableReason {
             notice = cause
         } else if requiresLogin, session == nil, settings.tls == nil, !settings.isBoundToLoopback {
             notice =

@@ -19,7 +19,7 @@ public final class RegistryInstance: Sendable {
 
     /// The URL of each listener.
     public let urls: [String]
-    let service: LoopBound<LazyService>
+    let service: LoopBound<DeferredRegistryService>
     private let thread: ClientThread
     private let servers: [HTTPServer]
 
@@ -42,7 +42,7 @@ public final class RegistryInstance: Sendable {
             log.write(.warn, "credentialRenewalFailed", peer: "", ["cause": $0])
         }
         let runtime = thread.runtime
-        let service = LoopBound(LazyService(), on: runtime.loop)
+        let service = LoopBound(DeferredRegistryService(), on: runtime.loop)
         self.service = service
         servers = try Self.bind(configuration, log: log) { request, respond in
             if servesMetrics, request.segments == ["metrics"] {
@@ -125,7 +125,7 @@ public final class RegistryInstance: Sendable {
 }
 
 /// A service that is created after its listeners, because its URL contains their ports. It is confined to one loop.
-final class LazyService {
+final class DeferredRegistryService {
     private var service: RegistryService?
     /// The calls that arrived before the service was created. The connection limit bounds their number.
     private var earlyCalls: [(RegistryService) -> Void] = []

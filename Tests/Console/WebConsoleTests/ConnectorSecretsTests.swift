@@ -15,20 +15,20 @@ struct ConnectorSecretsTests {
     func `a secret is recognized by its declared type, its name or its value`(
         name: String, value: String, shown: String
     ) {
-        #expect(secrets.shown(name, value) == shown)
+        #expect(secrets.maskedValue(name, value) == shown)
     }
 
     @Test func `every setting of an unknown plug-in is a secret`() {
         let unknown = ConnectorSecrets.withUnknownTypes(of: ["pin": "1234", "topics": "orders"])
         #expect(
-            [unknown.shown("pin", "1234"), unknown.shown("topics", "orders")] == [
+            [unknown.maskedValue("pin", "1234"), unknown.maskedValue("topics", "orders")] == [
                 "[hidden]", "orders",
             ])
     }
 
-    @Test func `a message loses the secrets that it quotes`() {
+    @Test func `secrets that a worker's message quotes are masked`() {
         let config = ["pin": "1234", "token": "123456", "topics": "orders"]
-        let message = secrets.removed(from: "123456 and 1234 in orders", config: config)
+        let message = secrets.maskingSecrets(in: "123456 and 1234 in orders", config: config)
         #expect(message == "[hidden] and [hidden] in orders")
     }
 }

@@ -52,7 +52,7 @@ struct ConsoleLimitsTests {
         #expect(failures.isEmpty)
     }
 
-    @Test func `a line diff reproduces both texts, also if they are too large to compare`() {
+    @Test func `a line diff reproduces both texts, even if they are too large to compare`() {
         var random = PRNG(seed: 37)
         func text(_ count: Int) -> String {
             (0..<count).map { _ in "\(random.next() % 3)" }.joined(separator: "\n")

@@ -89,7 +89,7 @@ struct DataDecoderTests {
             (.float, [0x7F, 0xF8, 0, 0, 0, 0, 0, 0], #""NaN""#),
             (.uuid, Array(0..<16), #""00010203-0405-0607-0809-0a0b0c0d0e0f""#),
         ] as [(DataDecoder, [UInt8], String?)])
-    func `a decoder shows data of its size and rejects any other size`(
+    func `a fixed-size decoder decodes data of the right size and rejects other sizes`(
         decoder: DataDecoder, bytes: [UInt8], shown: String?
     ) throws {
         #expect(try #require(decoder.decodeFixedSize(SharedBytes(bytes))).json == shown)
@@ -116,7 +116,7 @@ struct DataDecoderTests {
             #""P1M2DT1.005S""#
         ),
     ])
-    func `an Avro logical type is shown as people write it`(
+    func `an Avro logical type is shown in a human-readable form`(
         type: String, encoded: String, shown: String
     ) throws {
         let schema = try AnySchema(.avro, parsing: "{\"type\":\(type)}")

@@ -14,7 +14,8 @@ struct RegistryStateTests {
         }
     }
 
-    @Test func `of two claims with the same token only the one in the log holds the fence`() throws
+    @Test func `when two writers claim the same token, only the claim in the log holds the fence`()
+        throws
     {
         var (store, first, second) = (SchemaStore(), WriterFence(), WriterFence())
         let claims = [
@@ -86,7 +87,9 @@ struct RegistryStateTests {
         #expect("\(decision)".hasPrefix("success"))
     }
 
-    @Test func `a list above the size limit is an error that names a limit that fits`() throws {
+    @Test func `a list response above the size limit fails and suggests a page size that fits`()
+        throws
+    {
         var (store, settings) = (SchemaStore(), RegistrySettings())
         for name in [".a", ".b", ".c"] { try store.apply(.context(Identifier(name), exists: true)) }
         settings.listBytesMax = 12

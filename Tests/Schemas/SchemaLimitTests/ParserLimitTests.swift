@@ -184,7 +184,7 @@ struct ComparisonLimitTests {
     }
 
     @Test
-    func `a JSON Schema comparison stops when its remembered differences exceed the memory limit`()
+    func `a JSON Schema comparison stops when its cached differences exceed the memory limit`()
         throws
     {
         func union(_ type: String) throws -> AnySchema {

@@ -17,7 +17,7 @@ import Platform
 import SchemaFormats
 import TextFormats
 
-/// Parses schemas, and keeps the most recent ones because consecutive requests usually repeat them.
+/// Parses schemas, and keeps the most recent schemas because consecutive requests usually repeat them.
 struct SchemaCache {
     private var schemas: [[UInt8]: AnySchema] = [:]
 

@@ -128,7 +128,7 @@ extension ExplanationChecks {
     }
 
     /// The progress of a group in some partitions during the observation, in records.
-    private struct Progress {
+    private struct GroupProgress {
         var (lag, consumed, produced): (Int64, Int64, Int64) = (0, 0, 0)
         let text: String
 
@@ -159,9 +159,9 @@ extension ExplanationChecks {
     private static func lag(_ evidence: Evidence, _ group: GroupSample) -> [HealthFinding] {
         // Some clients never commit the offset after a final transaction marker, which is not a record.
         let lagging = evidence.laggingPartitions.filter {
-            evidence.oldestUnread[$0] != nil || Progress([$0], evidence).lag > 1
+            evidence.oldestUnread[$0] != nil || GroupProgress([$0], evidence).lag > 1
         }
-        let total = Progress(lagging, evidence)
+        let total = GroupProgress(lagging, evidence)
         if group.members.isEmpty, total.consumed <= 0 {
             return [
                 HealthFinding(
@@ -184,7 +184,7 @@ extension ExplanationChecks {
         let stale = HealthFinding(
             .note, "unassigned-partitions",
             "The group has offsets in partitions that no member consumes.",
-            evidence: Progress(unassigned, evidence).text,
+            evidence: GroupProgress(unassigned, evidence).text,
             remedy:
                 "subscribe to their topics again, or run martlet consumer-groups --delete-offsets")
         return slowMembers(evidence, group, lagging: Set(lagging))
@@ -197,9 +197,9 @@ extension ExplanationChecks {
         -> [HealthFinding]
     {
         let slow = group.members.compactMap {
-            member -> (member: GroupSample.Member, progress: Progress)? in
+            member -> (member: GroupSample.Member, progress: GroupProgress)? in
             let own = member.partitions.filter(lagging.contains)
-            return own.isEmpty ? nil : (member, Progress(own, evidence))
+            return own.isEmpty ? nil : (member, GroupProgress(own, evidence))
         }.sorted { $0.progress.lag > $1.progress.lag }
         let idle = group.members.count { $0.partitions.isEmpty }
         let current = group.members.count - idle - slow.count

@@ -124,14 +124,16 @@ enum ExplanationChecks {
             HealthFinding(
                 .warning, "open-transaction",
                 "An open transaction blocks read_committed consumers.",
-                evidence: blockage(of: blocked, evidence),
+                evidence: blockedOffsetsText(of: blocked, evidence),
                 remedy:
                     "identify it with martlet transactions describe-producers, which needs the ACL Read "
                     + "on the topic")
         ]
     }
 
-    private static func blockage(of partitions: [TopicPartition], _ evidence: Evidence) -> String {
+    private static func blockedOffsetsText(of partitions: [TopicPartition], _ evidence: Evidence)
+        -> String
+    {
         let details = partitions.prefix(mentionsMax).map { partition in
             let stable = evidence.last.stableOffsets[partition] ?? 0
             let hidden = max(evidence.last.highWatermarks[partition] ?? 0, stable) - stable
@@ -146,7 +148,9 @@ enum ExplanationChecks {
     private static func finding(about entries: [BlockingTransaction], _ evidence: Evidence)
         -> HealthFinding
     {
-        let (entry, details) = (entries[0], blockage(of: entries.map(\.partition), evidence))
+        let (entry, details) = (
+            entries[0], blockedOffsetsText(of: entries.map(\.partition), evidence)
+        )
         let producer = "producer \(entry.producer.id.rawValue)"
         guard let transaction = entry.transaction, transaction.partitions.contains(entry.partition)
         else {

@@ -3,7 +3,7 @@ package import Model
 internal import WireMessages
 
 /// The responses of one server to a probe round.
-struct ServerView: Sendable {
+struct ServerResponses: Sendable {
     let address: ServerAddress
     let cluster: ClusterDescription
     /// The quorum as described through this server, or nil if the request failed.
@@ -40,7 +40,7 @@ extension ClusterChecks {
         ]
     }
 
-    private static func quorumDisagreement(_ views: [ServerView]) -> [HealthFinding] {
+    private static func quorumDisagreement(_ views: [ServerResponses]) -> [HealthFinding] {
         let quorums = views.compactMap { view -> (address: ServerAddress, summary: String)? in
             guard let quorum = view.quorum, quorum.leaderID != .none else { return nil }
             let summary =
@@ -62,7 +62,7 @@ extension ClusterChecks {
         ]
     }
 
-    private static func divergedMetadata(_ views: [ServerView]) -> [HealthFinding] {
+    private static func divergedMetadata(_ views: [ServerResponses]) -> [HealthFinding] {
         let reports = views.compactMap(\.cluster.healthReport)
         for first in reports where first.metadataOffset >= .zero {
             let other = reports.first {

@@ -51,7 +51,7 @@ package struct ClusterSnapshot: Sendable {
     /// Brokers that respond to clients but cannot reach the active controller.
     package var isolatedBrokers: [BrokerID] = []
     /// The responses of the servers, from which the checks determine whether the servers agree.
-    var views: [ServerView] = []
+    var views: [ServerResponses] = []
     package var topics: [Topic] = []
     /// The error that prevented listing or describing the topics.
     package var topicsFailure: ClientError?

@@ -39,10 +39,10 @@ package struct ProbeRound: Sendable {
     }
 
     /// The responses of all servers that described their cluster, whichever cluster that is.
-    private var views: [ServerView] {
+    private var views: [ServerResponses] {
         addresses.compactMap { address in
             guard case .success(let cluster)? = clusters[address] else { return nil }
-            var view = ServerView(address: address, cluster: cluster)
+            var view = ServerResponses(address: address, cluster: cluster)
             if case .success(let quorum)? = quorums[address] { view.quorum = quorum }
             return view
         }

@@ -12,7 +12,7 @@ struct Session: Sendable {
     /// The name of the user who logged in, or nil.
     let user: Identifier?
     let csrfToken: String
-    let identity: Identity
+    let identity: ClientIdentity
 
     var principal: String { "User:\(user?.text ?? "ANONYMOUS")" }
 }
@@ -30,7 +30,7 @@ actor SessionStore {
     private static let identitiesPerUserMax = 4
 
     /// The result of a successful login.
-    struct Started {
+    struct NewSession {
         let id: String
         let session: Session
         /// The token that identifies this browser to `LoginThrottle` in later logins.
@@ -50,7 +50,7 @@ actor SessionStore {
     private let runtime: ClientRuntime
     private let log: Log
     private var entries: [String: Entry] = [:]
-    private var sharedIdentity: Identity?
+    private var sharedIdentity: ClientIdentity?
     private var throttle = LoginThrottle()
     private var loginCount = 0
     private var verifier: Task<Void, Never>?
@@ -61,7 +61,7 @@ actor SessionStore {
 
     /// Returns the session of a cluster without authentication.
     func sharedSession(_ client: ClientConfiguration) -> Session {
-        let identity = sharedIdentity ?? Identity(client, runtime: runtime, settings)
+        let identity = sharedIdentity ?? ClientIdentity(client, runtime: runtime, settings)
         sharedIdentity = identity
         return Session(user: nil, csrfToken: anonymousToken, identity: identity)
     }
@@ -78,7 +78,7 @@ actor SessionStore {
     /// accepts.
     func logIn(
         _ login: LoginRequest, to base: ClientConfiguration, attempt: LoginThrottle.Attempt
-    ) async throws -> Started {
+    ) async throws -> NewSession {
         guard loginCount < Self.concurrentLoginsMax else {
             throw APIError(
                 .rateLimited, "Too many logins are in progress.", retryAfter: .seconds(1))
@@ -126,7 +126,7 @@ actor SessionStore {
     }
 
     private func start(_ user: Identifier, _ client: ClientConfiguration, _ login: LoginRequest)
-        -> Started
+        -> NewSession
     {
         removeExpired()
         if entries.count >= settings.sessionsMax {
@@ -146,14 +146,14 @@ actor SessionStore {
         entries[id] = Entry(
             session: session, login: login, expiry: now + Self.lifetime, lastUse: now)
         if verifier == nil { verifier = Task { await verifyPeriodically() } }
-        return Started(
+        return NewSession(
             id: id, session: session,
             deviceToken: throttle.deviceToken(of: user, fresh: Self.randomToken()))
     }
 
     /// Returns the user's identity with these credentials. Creating an identity may end the sessions of the user's
     /// least recently used identity.
-    private func identity(of user: Identifier, _ client: ClientConfiguration) -> Identity {
+    private func identity(of user: Identifier, _ client: ClientConfiguration) -> ClientIdentity {
         // The user names are compared as bytes, because the credentials compare Unicode-equivalent names as equal.
         let own = distinctIdentities(in: entries.values.filter { $0.session.user == user }).map(
             \.session.identity)
@@ -164,7 +164,7 @@ actor SessionStore {
         }
         if let existing { return existing }
         own.dropFirst(Self.identitiesPerUserMax - 1).forEach(endSessions)
-        return Identity(client, runtime: runtime, settings)
+        return ClientIdentity(client, runtime: runtime, settings)
     }
 
     /// Returns the most recently used entry of each identity, most recent first.
@@ -175,7 +175,7 @@ actor SessionStore {
         }
     }
 
-    private func endSessions(of identity: Identity) {
+    private func endSessions(of identity: ClientIdentity) {
         for (id, entry) in entries where entry.session.identity === identity { end(id) }
     }
 

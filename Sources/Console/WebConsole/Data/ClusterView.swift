@@ -20,8 +20,8 @@ final class ClusterView: Sendable {
     let sampler: UsageSampler
     /// The cluster changes that this view has detected by polling. A console that runs in a node reads the metadata log
     /// instead.
-    let changes = ChangeDetector()
-    let deletedTopics: DeletedTopics
+    let changes = ClusterChangeDetector()
+    let deletedTopics: DeletedTopicAccessCache
     private let clients: [Admin]
     private let monitor: BrokerMonitor
 
@@ -41,12 +41,12 @@ final class ClusterView: Sendable {
         monitor = BrokerMonitor(configuration, runtime: runtime)
         admin = client(timeout: .seconds(15))
         reader = client(timeout: brokerTimeout)
-        deletedTopics = DeletedTopics(reader)
+        deletedTopics = DeletedTopicAccessCache(reader)
         let metadata = client(timeout: .seconds(5))
         let (forwarded, background) = (client(timeout: brokerTimeout), client(timeout: .seconds(5)))
         clients = [admin, reader, metadata, forwarded, background]
         let (changes, reader) = (lastModified == nil ? changes : nil, reader)
-        let watcher = lastModified.map(ChangeWatcher.init)
+        let watcher = lastModified.map(TopologyFreshnessCheck.init)
         let isCurrent: @Sendable (Topology, Instant) async -> Bool = {
             await watcher?.isCurrent($0, loaded: $1) == true
         }
@@ -73,7 +73,8 @@ final class ClusterView: Sendable {
                 .compactMapValues { Int($0) }
         }
         sampler = UsageSampler(
-            background, ages: RecordAges(reader, limits: recordLimits), topology: topology,
+            background, ages: RecordTimestampCache(reader, limits: recordLimits),
+            topology: topology,
             groups: groups)
     }
 

@@ -5,9 +5,9 @@ internal import Ports
 internal import TextFormats
 
 /// One authenticated request to the console's API. Each route is implemented as a method of this type.
-struct Call: Sendable {
+struct APICall: Sendable {
     let parameters: Parameters
-    let identity: Identity
+    let identity: ClientIdentity
     let settings: ConsoleSettings
     let http: any HTTPTransport
     let cancellation: RequestCancellation
@@ -50,10 +50,10 @@ struct Route: Sendable {
         }
     }
 
-    typealias JSONHandler = @Sendable (Call) async throws -> JSONValue
+    typealias JSONHandler = @Sendable (APICall) async throws -> JSONValue
 
     let effect: Effect
-    let run: @Sendable (Call) async throws -> HTTPResponse
+    let run: @Sendable (APICall) async throws -> HTTPResponse
 
     static let all: HTTPRouter<Route> = {
         var router = HTTPRouter<Route>()
@@ -99,7 +99,8 @@ struct Route: Sendable {
 
     private static func addWrites(to router: inout HTTPRouter<Route>) {
         func post(
-            _ path: String, _ effect: Effect, _ run: @escaping @Sendable (Call) async throws -> Void
+            _ path: String, _ effect: Effect,
+            _ run: @escaping @Sendable (APICall) async throws -> Void
         ) {
             let route = Route(effect: effect) { call in
                 try await run(call)
@@ -136,7 +137,7 @@ struct Route: Sendable {
         post("connectors/configure", .confirming("name")) {
             try await $0.saveConnector(isNew: false)
         }
-        post("connectors/action", .destructive(Call.connectorConfirmation)) {
+        post("connectors/action", .destructive(APICall.connectorConfirmation)) {
             try await $0.connectorAction()
         }
     }

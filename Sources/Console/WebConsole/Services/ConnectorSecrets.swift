@@ -25,7 +25,7 @@ struct ConnectorSecrets {
     }
 
     /// Returns the value of a setting as the console shows it.
-    func shown(_ name: String, _ value: String) -> String {
+    func maskedValue(_ name: String, _ value: String) -> String {
         let isSecret =
             passwords.contains(name)
             || name != "header.converter" && Self.words.contains { name.lowercased().contains($0) }
@@ -33,11 +33,11 @@ struct ConnectorSecrets {
     }
 
     /// Returns a worker's message without the secrets of `config` that it quotes.
-    func removed(from message: String, config: [String: String]) -> String {
+    func maskingSecrets(in message: String, config: [String: String]) -> String {
         // One secret may contain another, so the longest is replaced first.
         config.filter { $0.value.utf8.count >= Self.quotedLengthMin }
             .sorted { $0.value.utf8.count > $1.value.utf8.count }
-            .reduce(message) { $0.replacing($1.value, with: shown($1.key, $1.value)) }
+            .reduce(message) { $0.replacing($1.value, with: maskedValue($1.key, $1.value)) }
     }
 
     /// Hides the credentials in a URL or a connection string.

@@ -22,7 +22,7 @@ extension ConsoleSettings {
         let stores = try Self.stores { settings.text($0) }
         let isConfidential = stores.https != nil || listener.host.isLoopbackHost
         self.init(boundHost: listener.host) {
-            ListenerChoice(
+            ListenerSelection(
                 node: node, trustStore: stores.trust.trustStore, isConfidential: isConfidential,
                 registered: await brokerEndpoints()
             ).access

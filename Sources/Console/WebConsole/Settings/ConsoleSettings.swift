@@ -100,7 +100,7 @@ public enum ClusterAccess: Sendable {
     }
 
     /// The reason why no user can reach the cluster, or nil.
-    var obstacle: String? {
+    var unavailableReason: String? {
         switch self {
         case .loginUnavailable(let cause), .unavailable(let cause): cause
         case .shared, .login: nil

@@ -45,7 +45,7 @@ struct CompatibilityReport {
     /// Checks `candidate` against the versions that the compatibility level selects from `versions`, which must be in
     /// ascending order.
     init(
-        of candidate: Candidate, against versions: [StoredVersion], config: SubjectConfig,
+        of candidate: CandidateSchema, against versions: [StoredVersion], config: SubjectConfig,
         handler: RequestHandler
     ) throws(RegistryError) {
         self.config = config
@@ -197,7 +197,7 @@ extension RequestHandler {
             }
         }
         let (body, isVerbose) = (try schemaBody(), request.flag("verbose"))
-        var candidate: Candidate
+        var candidate: CandidateSchema
         do { candidate = try self.candidate(SchemaContent(body), for: subject, isNew: true) } catch
         {
             guard isVerbose, error.code == .invalidSchema else { throw error }
@@ -206,7 +206,7 @@ extension RequestHandler {
                     "is_compatible": .bool(false), "messages": .array([.string(error.description)]),
                 ]))
         }
-        candidate.content = applyingContract(to: candidate.content, of: subject)
+        candidate.content = applyingMetadataAndRules(to: candidate.content, of: subject)
         let report = try CompatibilityReport(
             of: candidate, against: versions, config: config(of: subject), handler: self)
         return Reply(

@@ -5,7 +5,7 @@ internal import SchemaFormats
 internal import TextFormats
 
 /// The schema in a request, parsed and in the form in which the registry would store it.
-struct Candidate {
+struct CandidateSchema {
     var content: SchemaContent
     let parsed: AnySchema
     let isNormalized: Bool
@@ -24,11 +24,11 @@ extension RequestHandler {
         var candidate = try candidate(content, for: subject, isNew: false)
         var found = try find(candidate, in: versions)
         if found == nil {
-            candidate.content = applyingContract(to: candidate.content, of: subject)
+            candidate.content = applyingMetadataAndRules(to: candidate.content, of: subject)
             found = try find(candidate, in: versions)
         }
         if found == nil, content.metadata == nil, content.ruleSet == nil {
-            found = try find(candidate, in: versions, ignoresContract: true)
+            found = try find(candidate, in: versions, ignoresMetadataAndRules: true)
         }
         guard let found else { throw notFound }
         return Reply(try json(of: found))
@@ -67,7 +67,7 @@ extension RequestHandler {
         let config = config(of: subject)
         let hasOverrides = config.overrideMetadata != nil || config.overrideRuleSet != nil
         let asSent = hasOverrides ? nil : try find(candidate, in: eligible)
-        candidate.content = applyingContract(to: candidate.content, of: subject)
+        candidate.content = applyingMetadataAndRules(to: candidate.content, of: subject)
         let existing = asSent == nil ? try find(candidate, in: eligible) : asSent
         // Serializers register their schema at each start, which must succeed in read-only mode too.
         if let found = existing, id == nil || id == found.schema.id {
@@ -205,7 +205,7 @@ extension RequestHandler {
     /// Parses the schema of a request. If the request has only metadata or rules, they apply to the subject's latest
     /// schema.
     func candidate(_ sent: SchemaContent, for subject: Subject, isNew: Bool) throws(RegistryError)
-        -> Candidate
+        -> CandidateSchema
     {
         var content = sent
         guard content.text.utf8.count <= settings.schemaBytesMax else { throw tooLarge }
@@ -230,12 +230,12 @@ extension RequestHandler {
         let isNormalized = request.flag("normalize") || config(of: subject).normalize == true
         content.text = Identifier(isNormalized ? parsed.normalizedText : parsed.canonicalText)
         if isNormalized { content.references = content.references.normalized }
-        return Candidate(content: content, parsed: parsed, isNormalized: isNormalized)
+        return CandidateSchema(content: content, parsed: parsed, isNormalized: isNormalized)
     }
 
     /// Merges the configured metadata and rules into a schema. A schema that is registered without metadata or rules
     /// inherits them from the subject's latest version.
-    func applyingContract(to sent: SchemaContent, of subject: Subject) -> SchemaContent {
+    func applyingMetadataAndRules(to sent: SchemaContent, of subject: Subject) -> SchemaContent {
         let (config, latest) = (
             config(of: subject), store.version(SchemaStore.latest, of: subject)?.schema.content
         )
@@ -249,7 +249,8 @@ extension RequestHandler {
 
     /// Returns the latest of `versions` that has the candidate's content, even if its text was printed differently.
     private func find(
-        _ candidate: Candidate, in versions: [StoredVersion], ignoresContract: Bool = false
+        _ candidate: CandidateSchema, in versions: [StoredVersion],
+        ignoresMetadataAndRules: Bool = false
     ) throws(RegistryError) -> StoredVersion? {
         func withoutVersion(_ metadata: SchemaMetadata?) -> SchemaMetadata {
             var metadata = metadata ?? SchemaMetadata()
@@ -262,7 +263,7 @@ extension RequestHandler {
             let references =
                 candidate.isNormalized ? stored.references.normalized : stored.references
             return stored.type == wanted.type && references == wanted.references
-                && (ignoresContract
+                && (ignoresMetadataAndRules
                     || withoutVersion(stored.metadata) == metadata
                         && stored.ruleSet == wanted.ruleSet)
         }

@@ -10,13 +10,13 @@ final class PendingRequest {
     static let forwardedHeader = "X-Forward"
 
     /// A flag that other threads can read.
-    final class Flag: Sendable {
+    final class AtomicFlag: Sendable {
         let isSet = Atomic(false)
     }
 
     let request: RegistryRequest
     /// Set once the response has been sent. The threads that parse schemas then stop working on the request.
-    let responded = Flag()
+    let responded = AtomicFlag()
     let deadline: Instant
     var session: UserSession?
     /// The client's permissions as far as they are known, or nil if authentication is off.
@@ -61,7 +61,7 @@ final class PendingRequest {
 }
 
 /// The records that a request must write, and the revision of the store that they were computed from.
-struct Change {
+struct PendingWrite {
     let records: [EncodedRecord]
     let success: RegistryDecision.Success
     let revision: Int

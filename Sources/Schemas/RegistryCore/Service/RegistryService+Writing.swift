@@ -14,12 +14,12 @@ extension RegistryService {
     private static let batchBytesMax = 512 << 10
 
     /// Queues a change if this instance is the writer, and otherwise forwards its request or waits for an election.
-    func route(_ pending: PendingRequest, _ change: Change) {
+    func route(_ pending: PendingRequest, _ change: PendingWrite) {
         guard !pending.isDone else { return }
         let election = joinGroup()
         if election.isWriter {
             writeQueue.append((pending, change))
-            if writeQueue.count == 1 { writeFirst() }
+            if writeQueue.count == 1 { processNextWrite() }
             return
         }
         pending.timeoutError = RegistryError(
@@ -33,12 +33,12 @@ extension RegistryService {
         }
     }
 
-    private func routeLater(_ pending: PendingRequest, _ change: Change) {
+    private func routeLater(_ pending: PendingRequest, _ change: PendingWrite) {
         loop.scheduleTimer(at: loop.now + Self.retryBackoff) { self.route(pending, change) }
     }
 
     /// Sends the request to the writer with the client's credentials. The writer authenticates and authorizes it again.
-    private func forward(_ pending: PendingRequest, _ change: Change, to url: String) {
+    private func forward(_ pending: PendingRequest, _ change: PendingWrite, to url: String) {
         let original = pending.request.http
         let path = original.segments.map(PercentEncoding.encode)
         let query = original.query.map {
@@ -87,10 +87,10 @@ extension RegistryService {
 extension RegistryService {
     /// Advances the first change in the write queue. Its records are appended only if this instance holds the fence and
     /// the store has not changed since the records were computed.
-    private func writeFirst() {
+    private func processNextWrite() {
         writeQueue.removeFirst(writeQueue.prefix { $0.request.isDone }.count)
         guard let (pending, change) = writeQueue.first else { return }
-        guard isWriter else { return finishFirst { routeLater(pending, change) } }
+        guard isWriter else { return finishCurrentWrite { routeLater(pending, change) } }
         pending.timeoutError = RegistryError(
             .timeout,
             "The write timed out, and may still take effect. Check the brokers, and retry.")
@@ -104,7 +104,7 @@ extension RegistryService {
             case .success(let success): pending.succeed(success)
             case .failure(let error): pending.fail(error)
             case .write(let records, let success):
-                writeQueue[0].change = Change(
+                writeQueue[0].change = PendingWrite(
                     records: records, success: success, revision: revision)
             case .needsPermissions: preconditionFailure("decide must load the permissions")
             }
@@ -114,10 +114,10 @@ extension RegistryService {
 
     /// Continues in a later step of the event loop, so that a long queue does not grow the stack.
     private func continueWriting(after delay: Duration = .zero) {
-        loop.scheduleTimer(at: loop.now + delay) { self.writeFirst() }
+        loop.scheduleTimer(at: loop.now + delay) { self.processNextWrite() }
     }
 
-    private func finishFirst(_ completion: () -> Void) {
+    private func finishCurrentWrite(_ completion: () -> Void) {
         writeQueue.removeFirst()
         if !writeQueue.isEmpty { continueWriting() }
         completion()
@@ -125,10 +125,10 @@ extension RegistryService {
 
     /// Appends a claim that fences all earlier writers, and reads the topic up to that claim.
     private func claim(for pending: PendingRequest) {
-        schemaLog.createsTopic = true
-        schemaLog.catchUp(until: pending.deadline) { [self] error in
+        topicReader.createsTopic = true
+        topicReader.catchUp(until: pending.deadline) { [self] error in
             if let error { pending.fail(error) }
-            guard error == nil, schemaLog.isOpen, isWriter else { return continueWriting() }
+            guard error == nil, topicReader.isOpen, isWriter else { return continueWriting() }
             let batch = fence.makeClaim(after: store.snapshot, nonce: runtime.entropy.next())
             appendAndRead(batch, for: pending) { [self] error in
                 switch error {
@@ -142,9 +142,11 @@ extension RegistryService {
     }
 
     private func append(
-        _ records: ArraySlice<EncodedRecord>, of change: Change, for pending: PendingRequest
+        _ records: ArraySlice<EncodedRecord>, of change: PendingWrite, for pending: PendingRequest
     ) {
-        guard !records.isEmpty else { return finishFirst { pending.succeed(change.success) } }
+        guard !records.isEmpty else {
+            return finishCurrentWrite { pending.succeed(change.success) }
+        }
         var bytes = 0
         let fitting = records.prefix {
             bytes += $0.sizeInBytes
@@ -160,7 +162,7 @@ extension RegistryService {
             }
             // After the next claim, the log shows whether the batch was written, and the request is evaluated again.
             guard error.isFencing, pending.request.isIdempotent else {
-                return finishFirst { pending.fail(storeError(error)) }
+                return finishCurrentWrite { pending.fail(storeError(error)) }
             }
             continueWriting(after: Self.retryBackoff)
         }
@@ -175,7 +177,7 @@ extension RegistryService {
         }
         appender.append(batch, until: pending.deadline) { [self] result in
             guard let offset = result.value else { return finish(result.error) }
-            schemaLog.read(through: offset, until: pending.deadline) { error in
+            topicReader.read(through: offset, until: pending.deadline) { error in
                 finish(error.map { .rejected(.requestTimedOut, message: $0.description) })
             }
         }

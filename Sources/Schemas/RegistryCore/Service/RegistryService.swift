@@ -29,15 +29,16 @@ public final class RegistryService {
     private let subjectCount: Gauge
     private var responseCounts: [Int: Counter] = [:]
     private var countedRevision = 0
-    lazy var schemaLog = SchemaLog(
+    lazy var topicReader = SchemasTopicReader(
         configuration, store: store, runtime: runtime, log: log, metrics: metrics)
-    lazy var appender = BatchAppender(configuration, runtime: runtime)
-    private lazy var users = ClusterUsers(logins: configuration.logins, runtime: runtime)
+    lazy var appender = FencedBatchProducer(configuration, runtime: runtime)
+    private lazy var users = ClusterUserAuthenticator(
+        logins: configuration.logins, runtime: runtime)
     /// This instance's membership in the election group, or nil until the instance first needs a writer.
     private(set) var election: ElectionDriver?
     var fence = WriterFence()
     /// The requests that wait for this instance to write their records. The first request is in progress.
-    var writeQueue: [(request: PendingRequest, change: Change)] = []
+    var writeQueue: [(request: PendingRequest, change: PendingWrite)] = []
 
     public init(
         _ configuration: ServiceConfiguration, store: SharedStore, runtime: ClientRuntime,
@@ -60,8 +61,8 @@ public final class RegistryService {
     /// Creates the schemas topic if it is missing, reads the topic and joins the election group. If this method is not
     /// called, the first write request performs these steps.
     public func start(within limit: Duration, then: @escaping (RegistryError?) -> Void) {
-        schemaLog.createsTopic = true
-        schemaLog.catchUp(until: loop.now + limit) { [self] error in
+        topicReader.createsTopic = true
+        topicReader.catchUp(until: loop.now + limit) { [self] error in
             if error == nil { joinGroup() }
             updateGauges()
             then(error)
@@ -70,7 +71,7 @@ public final class RegistryService {
 
     /// Leaves the group, so that another instance becomes the writer at once, and closes all connections.
     public func stop(then: @escaping () -> Void) {
-        schemaLog.close()
+        topicReader.close()
         appender.close()
         guard let election else { return then() }
         election.leave(within: .seconds(1), then: then)
@@ -79,11 +80,11 @@ public final class RegistryService {
     /// Loads all schemas that were registered before this call.
     public func refresh(within limit: Duration, then: @escaping (RegistryError?) -> Void) {
         let deadline = loop.now + limit
-        schemaLog.catchUp(until: deadline) { [self] error in
-            guard error == nil, !schemaLog.isOpen else { return then(error) }
+        topicReader.catchUp(until: deadline) { [self] error in
+            guard error == nil, !topicReader.isOpen else { return then(error) }
             // The broker that reported the topic as missing may have stale metadata, so check once more.
             loop.scheduleTimer(at: loop.now + limit / 10) {
-                self.schemaLog.catchUp(until: deadline, then: then)
+                self.topicReader.catchUp(until: deadline, then: then)
             }
         }
     }
@@ -163,18 +164,18 @@ public final class RegistryService {
     /// Evaluates a request after a short wait for the latest records. A look-up by ID waits only if the ID is unknown.
     private func begin(_ pending: PendingRequest) {
         guard !pending.request.isProbe else { return run(pending, isCurrent: true) }
-        guard schemaLog.hasLoaded else { return runWhenCurrent(pending) }
-        let deadline = (schemaLog.behindSince ?? loop.now) + Self.staleReadDelay
+        guard topicReader.hasLoaded else { return runWhenCurrent(pending) }
+        let deadline = (topicReader.behindSince ?? loop.now) + Self.staleReadDelay
         guard !pending.request.isImmutable, loop.now < deadline else {
             return run(pending, isCurrent: false)
         }
-        schemaLog.catchUp(until: loop.now + Self.staleReadDelay) { [self] in
+        topicReader.catchUp(until: loop.now + Self.staleReadDelay) { [self] in
             run(pending, isCurrent: $0 == nil)
         }
     }
 
     private func runWhenCurrent(_ pending: PendingRequest) {
-        schemaLog.catchUp(until: pending.deadline) { [self] error in
+        topicReader.catchUp(until: pending.deadline) { [self] error in
             if let error { pending.fail(error) } else { run(pending, isCurrent: true) }
         }
     }
@@ -188,7 +189,7 @@ public final class RegistryService {
                 pending.succeed(success)
             case .failure(let error) where isCurrent: pending.fail(error)
             case .write(let records, let success):
-                route(pending, Change(records: records, success: success, revision: revision))
+                route(pending, PendingWrite(records: records, success: success, revision: revision))
             case .success, .failure, .needsPermissions: runWhenCurrent(pending)
             }
         }
@@ -202,7 +203,7 @@ public final class RegistryService {
             pending.request, pending.permissions, store.snapshot
         )
         var settings = configuration.settings
-        settings.kafkaClusterID = request.isProbe ? "" : schemaLog.clusterID
+        settings.kafkaClusterID = request.isProbe ? "" : topicReader.clusterID
         let decided = LoopBound(
             { [self, revision = snapshot.revision] (decision: RegistryDecision) in
                 guard case .needsPermissions(let topics) = decision else {

@@ -130,7 +130,7 @@ public struct AvroSchema: ParsedSchema {
         _ payload: ArraySlice<UInt8>, writer: AvroSchema, rejectsMisreading: Bool
     ) throws(PayloadError) -> AvroValue {
         let written = try writer.value(fromPayload: payload)
-        var resolver = Resolver(
+        var resolver = AvroValueResolver(
             ResolutionRules(reader: types, writer: writer.types), inputBytes: payload.count,
             rejectsMisreading: rejectsMisreading)
         return try resolver.resolve(written, TypePair(reader: root, writer: writer.root))

@@ -48,7 +48,8 @@ struct CompatibilityChecker {
             guard comparisons <= Self.comparisonsMax, visits.count <= Self.pairsMax,
                 !SchemaCancellation.isCancelled
             else {
-                errors.append(AvroDifference.tooComplex.incompatibility(in: [], at: "", example: nil))
+                errors.append(
+                    AvroDifference.tooComplex.incompatibility(in: [], at: "", example: nil))
                 break
             }
             compare(visits[current].pair)
@@ -95,7 +96,7 @@ struct CompatibilityChecker {
             guard let first = missing.first else { return }
             report(.missingSymbols(missing.map { symbols[$0] }), value: .enumeration(first))
         default:
-            if let change = rules.changedMeaning(pair) {
+            if let change = rules.logicalTypeChange(pair) {
                 report(.meaning(reader: change.reader, writer: change.writer))
             }
         }

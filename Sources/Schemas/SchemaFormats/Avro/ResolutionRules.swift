@@ -6,7 +6,7 @@ struct TypePair: Hashable {
 
 /// The rules of the specification's "Schema Resolution" that pair the parts of two schemas.
 ///
-/// Both `Resolver` and `CompatibilityChecker` use them, so a compatible schema can read all of the writer's data.
+/// Both `AvroValueResolver` and `CompatibilityChecker` use these rules, so a compatible schema is always readable.
 struct ResolutionRules {
     /// The primitive types to which each primitive type can be promoted.
     private static let promotions = [
@@ -61,7 +61,8 @@ struct ResolutionRules {
     }
 
     /// Returns both logical types if the reader's logical type would change the meaning of the writer's values.
-    func changedMeaning(_ pair: TypePair) -> (reader: AvroLogicalType, writer: AvroLogicalType)? {
+    func logicalTypeChange(_ pair: TypePair) -> (reader: AvroLogicalType, writer: AvroLogicalType)?
+    {
         guard let to = reader[pair.reader.index].logicalType,
             let from = writer[pair.writer.index].logicalType,
             to.misreads(from)

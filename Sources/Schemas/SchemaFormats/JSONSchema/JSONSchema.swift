@@ -49,7 +49,7 @@ public struct JSONSchema: ParsedSchema {
     {
         let schemas = SchemaPair(writer: writer.graph, reader: graph)
         var comparison = SchemaComparison(schemas, policy: policy)
-        let found: Differences
+        let found: FacetDifferences
         do {
             found = try comparison.compare(
                 schemas.facet(writer.graph.root, .writer), schemas.facet(graph.root, .reader))

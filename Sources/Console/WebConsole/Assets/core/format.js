@@ -11,21 +11,21 @@ const abbreviated = new Intl.NumberFormat('en-US', { notation: 'compact', maximu
 const optional = (format) => (value) => (value === null || value === undefined ? UNKNOWN : format(value));
 const pad = (value, length = 2) => String(value).padStart(length, '0');
 
-/** Formats an integer with thousands separators: 1,234,567.
+/** Formats an integer with thousands separators: 1,234,567. */
 export const count = optional((value) => integers.format(value));
 
-/** Abbreviates a number: 1.2M.
+/** Abbreviates a number: 1.2M. */
 export const compact = optional((value) => abbreviated.format(value < 10 ? value : Math.round(value)));
 
-/** Formats a rate per second: 1.2K/s.
+/** Formats a rate per second: 1.2K/s. */
 export const rate = optional((value) => `${compact(value)}/s`);
 
-/** Formats a count with its noun: 1 partition, 2 partitions.
+/** Formats a count with its noun: 1 partition, 2 partitions. */
 export function plural(value, singular, several = `${singular}s`) {
   return `${count(value)} ${value === 1 ? singular : several}`;
 }
 
-/** Formats a size in binary units: 1.5 MiB.
+/** Formats a size in binary units: 1.5 MiB. */
 export const bytes = optional((value) => {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'];
   const power = Math.min(Math.floor(Math.log2(Math.max(value, 1)) / 10), units.length - 1);
@@ -33,7 +33,7 @@ export const bytes = optional((value) => {
   return `${Number(scaled.toFixed(power === 0 || scaled >= 100 ? 0 : 1))} ${units[power]}`;
 });
 
-/** Formats a byte rate: 1.5 MiB/s.
+/** Formats a byte rate: 1.5 MiB/s. */
 export const byteRate = optional((value) => `${bytes(value)}/s`);
 
 /** Formats milliseconds with at most two units: 250 ms, 4.2 s, 3 min 20 s, 7 d. */
@@ -71,7 +71,7 @@ export const dateTime = optional((time) => {
   return `${date.getFullYear()}-${pad(date.getMonth() + 1)}-${pad(date.getDate())} ${clock(time)}`;
 });
 
-/** Formats a record timestamp like `dateTime`, with milliseconds. Kafka uses -1 for a record without a timestamp.
+/** Formats a record timestamp like `dateTime`, with milliseconds. Kafka uses -1 for a record without a timestamp. */
 export const timestamp = optional((time) => {
   if (time < 0) return UNKNOWN;
   return time > LATEST_DATE ? String(time) : `${dateTime(time)}.${pad(time % 1000, 3)}`;

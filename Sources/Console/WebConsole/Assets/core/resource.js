@@ -4,7 +4,7 @@ import { apiURL, get } from './api.js';
 import { redraw, retain } from './view.js';
 
 const RETRY_SECONDS = 2;
-/** The errors after which the previous data is discarded, because it is no longer valid.
+/** The errors after which the previous data is discarded, because it is no longer valid. */
 const FINAL_ERRORS = new Set(['not_found', 'forbidden', 'login_required']);
 
 const active = new Set();

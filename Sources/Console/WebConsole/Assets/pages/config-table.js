@@ -30,7 +30,7 @@ function sourceCell({ source, isDefault }) {
   return isDefault ? h('span.muted', label) : badge('info', label);
 }
 
-/** Returns the table of configs. `actions(config)` returns the buttons of a row.
+/** Returns the table of configs. `actions(config)` returns the buttons of a row. */
 export function configTable(configs, actions) {
   const hidesDefaults = param('changed') === 'true';
   return table({

@@ -57,7 +57,7 @@ export default function reassignmentsPage() {
   ];
 }
 
-/** Adds the balancer's reason to each reassignment. Without the balancer's state, the reason is unknown.
+/** Adds the balancer's reason to each reassignment. Without the balancer's state, the reason is unknown. */
 function withReasons(reassignments, balancer) {
   const moves = new Map(balancer?.moves.map((move) => [`${move.topic} ${move.partition}`, move]));
   return reassignments.map((row) => {
@@ -66,7 +66,7 @@ function withReasons(reassignments, balancer) {
   });
 }
 
-/** Opens the reassignment dialog. `initial` holds the initial values of the form.
+/** Opens the reassignment dialog. `initial` holds the initial values of the form. */
 export function openReassignment(initial) {
   openForm({
     title: 'Reassign a partition',

@@ -21,7 +21,7 @@ const secretField = (label) =>
     autocomplete: 'current-password',
   });
 
-/** Returns the fields for the credentials of a mechanism. Without a mechanism, the session's notice gives the remedy. */
+/** Returns the login fields of a mechanism. Without a mechanism, the form shows only the session's notice. */
 function credentialFields(mechanism) {
   switch (mechanism) {
     case undefined:

@@ -77,7 +77,7 @@ function render(module, name) {
   }
 }
 
-/** Scrolls to the top and focuses the heading after a navigation, as a browser does for a new document.
+/** Scrolls to the top and focuses the heading after a navigation, as a browser does for a new document. */
 function enter() {
   if (!hasNavigated) return;
   scrollTo(0, 0);

@@ -28,7 +28,7 @@ export function textArea(label, name, { hint, error, ...attributes } = {}) {
   return field(label, h('textarea.mono', { name, rows: 3, spellcheck: 'false', ...attributes }), { hint, error });
 }
 
-/** Returns a <select>. `options` is an array of values, or of `[value, label]` pairs.
+/** Returns a <select>. `options` is an array of values, or of `[value, label]` pairs. */
 export function select(options, attributes) {
   return h(
     'select',

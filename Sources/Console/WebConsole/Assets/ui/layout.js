@@ -7,7 +7,7 @@ import { href, param, route } from '../core/router.js';
 import { icon } from './icons.js';
 import { toast } from './toast.js';
 
-/** The link that each row of links was last scrolled to. A row is scrolled again only when its current link changes.
+/** The link that each row of links was last scrolled to. A row is scrolled again only when its current link changes. */
 const revealed = new WeakMap();
 
 /** The heading of a page. `parent` is the `{ label, path }` of the list that contains the page. */
@@ -158,7 +158,7 @@ export function brokerLink(id) {
   return id === null || id < 0 ? UNKNOWN : h('a.nowrap', { href: href(['brokers', id]) }, `Broker ${id}`);
 }
 
-/** Shows the first `limit` items, followed by the number of omitted items.
+/** Shows the first `limit` items, followed by the number of omitted items. */
 export function firstOf(items, limit, view) {
   if (items.length === 0) return h('span.muted', UNKNOWN);
   return h(

@@ -114,8 +114,7 @@ function headerCell(column, { sort, update }) {
   );
 }
 
-/** Returns the paging controls. The buttons at either end stay focusable, so that paging with the keyboard does not
-/** lose the focus. */
+/** Returns the paging controls. The first and last buttons stay focusable, so the keyboard focus is not lost. */
 function pager({ page, pageCount, pageSize, total }, select) {
   const step = (label, symbol, target) => {
     const exists = target >= 1 && target <= pageCount;

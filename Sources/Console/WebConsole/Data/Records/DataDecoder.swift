@@ -46,7 +46,7 @@ enum DataDecoder: Sendable {
 }
 
 /// A decoder of the keys and values of one topic, which applies the decoders that a query selects.
-struct RecordDecoding: Sendable {
+struct KeyValueDecoder: Sendable {
     let topic: Identifier
     let query: RecordQuery
     /// The function that decodes data with registered schemas, or nil if no registry is configured.

@@ -22,7 +22,7 @@ internal import WireMessages
     private static let decodingTime = Duration.seconds(8)
 
     /// The matches of one partition in one round.
-    private struct Candidates {
+    private struct PartitionMatches {
         let index: Int
         var records: ArraySlice<FoundRecord> = []
         /// The offset after the last scanned record.
@@ -33,7 +33,7 @@ internal import WireMessages
     private let query: RecordQuery
     private let fetcher: PartitionFetcher
     /// The decoder of keys and values, or nil if the query decodes neither.
-    private let decoder: RecordDecoding?
+    private let decoder: KeyValueDecoder?
     private let deadline: Instant
     /// The selected partitions. `ends` and `page.cursor` have the same order.
     private let partitions: [Int32]
@@ -46,7 +46,7 @@ internal import WireMessages
     private var hasOmittedOlderRecords = false
 
     private init(_ query: RecordQuery, _ fetcher: PartitionFetcher, _ decode: SchemaDecoding?) {
-        let decoder = RecordDecoding(topic: fetcher.topic.name, query: query, schemas: decode)
+        let decoder = KeyValueDecoder(topic: fetcher.topic.name, query: query, schemas: decode)
         (self.query, self.fetcher, self.decoder) = (
             query, fetcher, decoder.isNeeded ? decoder : nil
         )
@@ -168,7 +168,7 @@ internal import WireMessages
         guard !pending.isEmpty else { return false }
         let fetched = await fetcher.fetch(
             pending.map { (partitions[$0.index], $0.offset) }, atMost: query.limits.fetchBytes)
-        var all: [Candidates] = []
+        var all: [PartitionMatches] = []
         let scannedBefore = page.scannedCount
         for (index, offset) in pending where hasBudget || page.scannedCount == scannedBefore {
             switch fetched[partitions[index]] {
@@ -187,8 +187,8 @@ internal import WireMessages
 
     private func scan(
         _ data: FetchResponse.PartitionData, _ index: Int, from offset: Int64
-    ) async -> Candidates {
-        var found = Candidates(index: index, next: offset)
+    ) async -> PartitionMatches {
+        var found = PartitionMatches(index: index, next: offset)
         var aborted = AbortedTransactionFilter(data.abortedTransactions)
         var batches = RecordBatchSequence(data.records ?? .empty)
         do {
@@ -205,7 +205,7 @@ internal import WireMessages
     }
 
     /// Adds the matches in a batch to `found`. Returns false if a limit stopped the scan before the end of the batch.
-    private func scan(_ batch: RecordBatchView, into found: inout Candidates) async -> Bool {
+    private func scan(_ batch: RecordBatchView, into found: inout PartitionMatches) async -> Bool {
         func skipBatch(_ cause: String) {
             page.scannedBytes += query.limits.batchBytes
             warn(
@@ -243,7 +243,7 @@ internal import WireMessages
 
     /// Adds a match. A query for the newest records then discards the partition's oldest matches that exceed its
     /// limits.
-    private func add(_ match: FoundRecord, to found: inout Candidates) {
+    private func add(_ match: FoundRecord, to found: inout PartitionMatches) {
         found.records.append(match)
         found.bytes += match.size
         candidateBytes += match.memorySize
@@ -321,7 +321,7 @@ internal import WireMessages
 
     /// Moves matches to the page in timestamp order, and sets each partition's cursor to its first match that did not
     /// fit.
-    private func merge(_ candidates: [Candidates]) {
+    private func merge(_ candidates: [PartitionMatches]) {
         var waiting = candidates.filter { !$0.records.isEmpty }
         for found in candidates { page.cursor[found.index] = found.next }
         func time(_ index: Int) -> Int64 {

@@ -38,7 +38,7 @@ struct UsageSample: Sendable {
 
     static func load(
         _ topology: Topology, _ listed: [ListedGroup], after previous: UsageSample?,
-        using admin: Admin, _ ages: RecordAges
+        using admin: Admin, _ ages: RecordTimestampCache
     ) async -> UsageSample {
         // The end offsets are read after the committed offsets, so that no lag is negative.
         let groups = await GroupSample.load(listed, using: admin)
@@ -80,7 +80,8 @@ struct UsageSample: Sendable {
     }
 
     private mutating func addLag(
-        of ids: [Identifier], after previous: UsageSample?, _ topology: Topology, _ ages: RecordAges
+        of ids: [Identifier], after previous: UsageSample?, _ topology: Topology,
+        _ ages: RecordTimestampCache
     ) async {
         for id in ids {
             let topics = Set(groups[id]?.committed.map(\.partition.topic) ?? []).sorted()
@@ -106,14 +107,16 @@ struct UsageSample: Sendable {
                 && group.committed.allSatisfy {
                     ends[$0.partition] != nil || topology[$0.partition.topic] == nil
                 }
-            let hasTurn = await ages.fetchCount < lastFetch && SystemClock.monotonic() < deadline
-            if hasTurn { nextLookUp = index + 1 }
+            let mayFetchTimestamps =
+                await ages.fetchCount < lastFetch && SystemClock.monotonic() < deadline
+            if mayFetchTimestamps { nextLookUp = index + 1 }
             if group.lag == 0 {
                 group.lagSeconds = 0
             } else {
                 let found = await ages.ages(
-                    at: lag.behind, in: topology, fetchesMax: hasTurn ? share : 0, until: deadline)
-                let carried = hasTurn ? nil : previous?.groups[ids[index]]?.lagSeconds
+                    at: lag.behind, in: topology, fetchesMax: mayFetchTimestamps ? share : 0,
+                    until: deadline)
+                let carried = mayFetchTimestamps ? nil : previous?.groups[ids[index]]?.lagSeconds
                 group.lagSeconds = found.values.max() ?? carried
             }
             groups[ids[index]] = group

@@ -17,7 +17,7 @@ actor UsageSampler {
     private let admin: Admin
     private let topology: Cached<Topology>
     private let groups: Cached<[ListedGroup]>
-    nonisolated let ages: RecordAges
+    nonisolated let ages: RecordTimestampCache
     private var latest: UsageSample?
     private var history = UsageHistory()
     private var lastRequest = Instant.zero
@@ -25,7 +25,8 @@ actor UsageSampler {
     private var isClosed = false
 
     init(
-        _ admin: Admin, ages: RecordAges, topology: Cached<Topology>, groups: Cached<[ListedGroup]>
+        _ admin: Admin, ages: RecordTimestampCache, topology: Cached<Topology>,
+        groups: Cached<[ListedGroup]>
     ) {
         (self.admin, self.topology, self.groups) = (admin, topology, groups)
         self.ages = ages

@@ -29,7 +29,7 @@ struct ExampleSearch {
     }
 
     /// Returns an example record, or nil if no candidate is an example or the search reaches its step limit.
-    mutating func example(for difference: Difference) -> JSONValue? {
+    mutating func example(for difference: JSONSchemaDifference) -> JSONValue? {
         do {
             let limits = schemas[difference.reader].keywords
             for var value in try candidates(difference.writer.node, near: limits, depth: 0) {
@@ -205,7 +205,9 @@ struct ExampleSearch {
         return ([minimal] + withOne + withMany + withUndeclared).map(JSONValue.object)
     }
 
-    private mutating func embed(_ value: JSONValue, at step: Difference.Step, in parent: NodeID)
+    private mutating func embed(
+        _ value: JSONValue, at step: JSONSchemaDifference.Step, in parent: NodeID
+    )
         throws(PayloadError) -> JSONValue
     {
         let node = schemas.writer.nodes[parent].keywords

@@ -1,6 +1,6 @@
 extension SchemaComparison {
     /// Compares two facets, of which at least one is an `allOf`, `anyOf` or `oneOf`.
-    mutating func compareCombinations(_ found: inout Differences) throws(PayloadError) {
+    mutating func compareCombinations(_ found: inout FacetDifferences) throws(PayloadError) {
         let (old, new) = (schemas.branches(of: found.writer), schemas.branches(of: found.reader))
         try validator.spend(old.count + new.count)
         switch (found.writer.criterion, found.reader.criterion) {
@@ -16,10 +16,12 @@ extension SchemaComparison {
     }
 
     /// Reports a changed type unless one of the pairs is compatible.
-    private mutating func requireAny(of pairs: [(Facet, Facet)], _ found: inout Differences)
+    private mutating func requireAny(
+        of pairs: [(SchemaFacet, SchemaFacet)], _ found: inout FacetDifferences
+    )
         throws(PayloadError)
     {
-        var closest: Differences?
+        var closest: FacetDifferences?
         for (writer, reader) in pairs {
             let result = try compare(writer, reader)
             guard !result.isCompatible else { return found.add(result) }
@@ -29,9 +31,9 @@ extension SchemaComparison {
     }
 
     private mutating func compare(
-        _ old: (criterion: Facet.Criterion, branches: [Facet]),
-        _ new: (criterion: Facet.Criterion, branches: [Facet]),
-        _ found: inout Differences
+        _ old: (criterion: SchemaFacet.Criterion, branches: [SchemaFacet]),
+        _ new: (criterion: SchemaFacet.Criterion, branches: [SchemaFacet]),
+        _ found: inout FacetDifferences
     ) throws(PayloadError) {
         let (isOldSingle, isNewSingle) = (old.branches.count == 1, new.branches.count == 1)
         let isExtension =
@@ -63,8 +65,8 @@ extension SchemaComparison {
     }
 
     /// Returns the number of branches that are not equivalent to an earlier branch.
-    private mutating func distinctCount(_ branches: [Facet]) throws(PayloadError) -> Int {
-        var distinct: [Facet] = []
+    private mutating func distinctCount(_ branches: [SchemaFacet]) throws(PayloadError) -> Int {
+        var distinct: [SchemaFacet] = []
         search: for branch in branches {
             for other in distinct
             where try compare(branch, other).isCompatible {
@@ -76,7 +78,9 @@ extension SchemaComparison {
     }
 
     /// Pairs the branches by maximum bipartite matching, so that their order does not matter.
-    private mutating func matchBranches(_ old: [Facet], _ new: [Facet], _ found: inout Differences)
+    private mutating func matchBranches(
+        _ old: [SchemaFacet], _ new: [SchemaFacet], _ found: inout FacetDifferences
+    )
         throws(PayloadError)
     {
         var matching = Matching(old: old, new: new)
@@ -94,7 +98,7 @@ extension SchemaComparison {
             "has a branch that no branch of the reader's schema accepts",
             fix: "Keep each branch compatible, or add the changed branch next to the old one.")
         // Also report the differences from the most similar branch, because they name the field that changed.
-        for index in unmatched.prefix(Differences.countMax) {
+        for index in unmatched.prefix(FacetDifferences.countMax) {
             let similar = new.indices.filter {
                 matching.partners[$0] == nil && new[$0].kind == old[index].kind
             }
@@ -106,8 +110,8 @@ extension SchemaComparison {
     }
 
     private struct Matching {
-        let old: [Facet]
-        let new: [Facet]
+        let old: [SchemaFacet]
+        let new: [SchemaFacet]
         /// The index in `old` for each matched index in `new`.
         var partners: [Int: Int] = [:]
         var visited: Set<Int> = []

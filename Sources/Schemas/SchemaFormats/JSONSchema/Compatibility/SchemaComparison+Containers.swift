@@ -7,13 +7,15 @@ extension SchemaComparison {
         case partiallyOpen(NodeID)
     }
 
-    private func contentModel(_ node: NodeID?, _ side: Side) -> ContentModel {
+    private func contentModel(_ node: NodeID?, _ side: SchemaRole) -> ContentModel {
         let facet = schemas.facet(node, side)
         return facet.kind == .anything
             ? .open : facet.kind == .nothing ? .closed : .partiallyOpen(facet.node)
     }
 
-    mutating func compare(_ old: ObjectKeywords, _ new: ObjectKeywords, _ found: inout Differences)
+    mutating func compare(
+        _ old: ObjectKeywords, _ new: ObjectKeywords, _ found: inout FacetDifferences
+    )
         throws(PayloadError)
     {
         try spend(
@@ -62,7 +64,9 @@ extension SchemaComparison {
         }
     }
 
-    mutating func compare(_ old: ArrayKeywords, _ new: ArrayKeywords, _ found: inout Differences)
+    mutating func compare(
+        _ old: ArrayKeywords, _ new: ArrayKeywords, _ found: inout FacetDifferences
+    )
         throws(PayloadError)
     {
         let count = max(old.prefix.count, new.prefix.count)
@@ -112,14 +116,14 @@ extension SchemaComparison {
             names.reduce(0) { $0 + 1 + $1.utf8.count / Validator.instructionsPerStep })
     }
 
-    private func hasDefault(_ node: NodeID, _ side: Side) -> Bool {
+    private func hasDefault(_ node: NodeID, _ side: SchemaRole) -> Bool {
         schemas[side].nodes[node].keywords.defaultValue != nil
             || schemas[schemas.facet(node, side)].keywords.defaultValue != nil
     }
 
     /// Returns the content model that applies to a property that is not in the object's `properties`.
     private mutating func contentModel(
-        for name: Identifier, in object: ObjectKeywords, _ side: Side
+        for name: Identifier, in object: ObjectKeywords, _ side: SchemaRole
     ) throws(PayloadError) -> ContentModel {
         contentModel(
             try validator.declaredSchemas(ofProperty: name, in: object).first ?? object.additional,
@@ -128,14 +132,15 @@ extension SchemaComparison {
 
     /// Checks a property or an item that only the reader declares against the writer's content model.
     private mutating func compareAdded(
-        _ step: Difference.Step, _ node: NodeID, with model: ContentModel, isRequired: Bool = false,
-        _ found: inout Differences
+        _ step: JSONSchemaDifference.Step, _ node: NodeID, with model: ContentModel,
+        isRequired: Bool = false,
+        _ found: inout FacetDifferences
     ) throws(PayloadError) {
         let cover: NodeID? = if case .partiallyOpen(let cover) = model { cover } else { nil }
         if case .closed = model { return }
         let result = try compare(cover, node, in: found)
         guard !result.isCompatible else { return }
-        var added = Differences(writer: result.writer, reader: result.reader)
+        var added = FacetDifferences(writer: result.writer, reader: result.reader)
         let isOptionalProperty = step.noun == "PROPERTY" && cover == nil && !isRequired
         added.add(
             (isOptionalProperty ? "OPTIONAL_" : "")
@@ -150,8 +155,8 @@ extension SchemaComparison {
 
     /// Checks a property or an item that only the writer declares against the reader's content model.
     private mutating func compareRemoved(
-        _ step: Difference.Step, _ node: NodeID, with model: ContentModel,
-        _ found: inout Differences
+        _ step: JSONSchemaDifference.Step, _ node: NodeID, with model: ContentModel,
+        _ found: inout FacetDifferences
     ) throws(PayloadError) {
         let cover: NodeID? = if case .partiallyOpen(let cover) = model { cover } else { nil }
         let (writer, reader) = (
@@ -161,7 +166,7 @@ extension SchemaComparison {
         if try cover == nil ? writer.kind == .nothing : compare(writer, reader).isCompatible {
             return
         }
-        var removed = Differences(writer: writer, reader: reader)
+        var removed = FacetDifferences(writer: writer, reader: reader)
         removed.add(
             "\(step.noun)_REMOVED_\(cover == nil ? "FROM_CLOSED" : "NOT_COVERED_BY_PARTIALLY_OPEN")_CONTENT_MODEL",
             "is declared only by the writer's schema, and the reader's `\(step.additionalKeyword)` rejects it",
@@ -171,7 +176,8 @@ extension SchemaComparison {
 
     /// Compares the schemas of the undeclared properties or items.
     private mutating func compareRemaining(
-        _ old: NodeID?, _ new: NodeID?, at step: Difference.Step, _ found: inout Differences
+        _ old: NodeID?, _ new: NodeID?, at step: JSONSchemaDifference.Step,
+        _ found: inout FacetDifferences
     ) throws(PayloadError) {
         let result = try compare(old, new, in: found)
         guard !result.isCompatible,
@@ -190,7 +196,7 @@ extension SchemaComparison {
     }
 
     private mutating func compareDependencies(
-        _ old: ObjectKeywords, _ new: ObjectKeywords, _ found: inout Differences
+        _ old: ObjectKeywords, _ new: ObjectKeywords, _ found: inout FacetDifferences
     ) throws(PayloadError) {
         let lists = old.dependentRequired + new.dependentRequired
         try spend(hashing: lists.flatMap { [$0.name] + $0.required })
@@ -223,7 +229,7 @@ extension SchemaComparison {
     }
 }
 
-extension Difference.Step {
+extension JSONSchemaDifference.Step {
     fileprivate var noun: String { if case .property = self { "PROPERTY" } else { "ITEM" } }
 
     fileprivate var additionalKeyword: String {
@@ -231,7 +237,7 @@ extension Difference.Step {
     }
 }
 
-extension Differences {
+extension FacetDifferences {
     fileprivate mutating func addUncheckedKeywords(_ keywords: String) {
         add(
             "UNCHECKED_KEYWORD_CHANGED", "has values that the reader's \(keywords) rejects",

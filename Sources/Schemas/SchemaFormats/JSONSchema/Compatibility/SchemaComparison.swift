@@ -14,9 +14,9 @@ struct SchemaComparison {
     let policy: CompatibilityPolicy
     /// The validator that matches property names against patterns and enforces the step limit of the comparison.
     var validator: Validator
-    private var results: [[Facet]: Differences] = [:]
+    private var results: [[SchemaFacet]: FacetDifferences] = [:]
     /// The keys of the compatible results, in the order in which their comparisons started.
-    private var compatibleKeys: [[Facet]] = []
+    private var compatibleKeys: [[SchemaFacet]] = []
     private var depth = 0
     private var resultBytes = 0
 
@@ -25,7 +25,9 @@ struct SchemaComparison {
         validator = Validator(schemas.reader, stepsMax: 3_000_000)
     }
 
-    mutating func compare(_ writer: Facet, _ reader: Facet) throws(PayloadError) -> Differences {
+    mutating func compare(_ writer: SchemaFacet, _ reader: SchemaFacet) throws(PayloadError)
+        -> FacetDifferences
+    {
         try validator.spend(10)
         let key = [writer, reader]
         if let known = results[key] { return known }
@@ -34,7 +36,7 @@ struct SchemaComparison {
         }
         depth += 1
         defer { depth -= 1 }
-        var found = Differences(writer: writer, reader: reader)
+        var found = FacetDifferences(writer: writer, reader: reader)
         let mark = compatibleKeys.count
         results[key] = found
         compatibleKeys.append(key)
@@ -53,14 +55,14 @@ struct SchemaComparison {
     }
 
     /// Compares a subschema of each side of `parent`. An absent subschema accepts anything.
-    mutating func compare(_ writer: NodeID?, _ reader: NodeID?, in parent: Differences)
-        throws(PayloadError) -> Differences
+    mutating func compare(_ writer: NodeID?, _ reader: NodeID?, in parent: FacetDifferences)
+        throws(PayloadError) -> FacetDifferences
     {
         try compare(
             schemas.facet(writer, parent.writer.side), schemas.facet(reader, parent.reader.side))
     }
 
-    private mutating func compareFacets(_ found: inout Differences) throws(PayloadError) {
+    private mutating func compareFacets(_ found: inout FacetDifferences) throws(PayloadError) {
         let (writer, reader) = (found.writer, found.reader)
         switch (writer.kind, reader.kind) {
         case (.nothing, _), (_, .anything): return
@@ -93,7 +95,7 @@ struct SchemaComparison {
     }
 
     private mutating func compareKeywords(
-        from old: InstanceType, to new: InstanceType, _ found: inout Differences
+        from old: InstanceType, to new: InstanceType, _ found: inout FacetDifferences
     ) throws(PayloadError) {
         let (writer, reader) = (schemas[found.writer], schemas[found.reader])
         switch new {
@@ -124,7 +126,7 @@ struct SchemaComparison {
     }
 
     private mutating func compareValues(
-        _ old: AllowedValues, _ new: AllowedValues, _ found: inout Differences
+        _ old: AllowedValues, _ new: AllowedValues, _ found: inout FacetDifferences
     ) throws(PayloadError) {
         var missing: [JSONValue] = []
         for value in old.values where !new.keys.contains(try validator.key(of: value)) {
@@ -163,7 +165,7 @@ extension Keywords {
     }
 }
 
-extension Differences {
+extension FacetDifferences {
     mutating func addTypeChange() {
         add(
             "TYPE_CHANGED",

@@ -2,12 +2,14 @@ internal import Model
 internal import TextFormats
 
 extension Validator {
-    mutating func validate(_ items: [JSONValue], against id: NodeID, _ evaluated: inout Evaluated)
-        throws(PayloadError) -> Violation?
+    mutating func validate(
+        _ items: [JSONValue], against id: NodeID, _ evaluated: inout EvaluatedPositions
+    )
+        throws(PayloadError) -> ValidationFailure?
     {
         guard let keywords = graph.nodes[id].keywords.array else { return nil }
         if let problem = try checkItemsTogether(items, keywords, id: id, &evaluated) {
-            return Violation(node: id, problem: problem)
+            return ValidationFailure(node: id, problem: problem)
         }
         for (index, item) in items.enumerated() {
             let declared = index < keywords.prefix.count ? keywords.prefix[index] : keywords.rest
@@ -22,7 +24,8 @@ extension Validator {
     }
 
     private mutating func checkItemsTogether(
-        _ items: [JSONValue], _ keywords: ArrayKeywords, id: NodeID, _ evaluated: inout Evaluated
+        _ items: [JSONValue], _ keywords: ArrayKeywords, id: NodeID,
+        _ evaluated: inout EvaluatedPositions
     ) throws(PayloadError) -> String? {
         try spend(items.count / 16)
         if let problem = Self.check(
@@ -45,8 +48,10 @@ extension Validator {
             keywords.maxContains)
     }
 
-    mutating func validate(object: JSONValue, against id: NodeID, _ evaluated: inout Evaluated)
-        throws(PayloadError) -> Violation?
+    mutating func validate(
+        object: JSONValue, against id: NodeID, _ evaluated: inout EvaluatedPositions
+    )
+        throws(PayloadError) -> ValidationFailure?
     {
         guard let keywords = graph.nodes[id].keywords.object, let members = object.members else {
             return nil
@@ -57,7 +62,7 @@ extension Validator {
             })
         let names = Set(members.map { Identifier($0.name) })
         if let problem = try checkNames(names, keywords) {
-            return Violation(node: id, problem: problem)
+            return ValidationFailure(node: id, problem: problem)
         }
         for (name, schema) in keywords.dependentSchemas where names.contains(name) {
             if let violation = try apply(schema, to: object, &evaluated) { return violation }
@@ -66,8 +71,10 @@ extension Validator {
             if let schema = keywords.names,
                 try validate(.string(member.name), against: schema) != nil
             {
-                return Violation(node: schema, problem: "has a name that propertyNames rejects")
-                    .inside(member.name)
+                return ValidationFailure(
+                    node: schema, problem: "has a name that propertyNames rejects"
+                )
+                .inside(member.name)
             }
             var schemas = try declaredSchemas(ofProperty: Identifier(member.name), in: keywords)
             if schemas.isEmpty,

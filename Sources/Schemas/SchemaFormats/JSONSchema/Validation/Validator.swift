@@ -1,30 +1,30 @@
 internal import TextFormats
 
 /// The first reason why an instance does not match a schema.
-struct Violation {
+struct ValidationFailure {
     let node: NodeID
     /// The problem as a phrase that follows the value in the message, such as "is less than 3".
     let problem: String
     /// The member names and item indexes from the offending value up to the validated instance.
     var reversedPath: [String] = []
 
-    func inside(_ segment: String) -> Violation {
-        Violation(node: node, problem: problem, reversedPath: reversedPath + [segment])
+    func inside(_ segment: String) -> ValidationFailure {
+        ValidationFailure(node: node, problem: problem, reversedPath: reversedPath + [segment])
     }
 }
 
 /// A validator of JSON values against a `SchemaGraph`. `format` and the content keywords are annotations, and have no
 /// effect.
 ///
-/// Its methods return a `Violation` for an invalid instance, and throw if they exceed a limit. A schema of a few
-/// hundred bytes can otherwise take exponential time.
+/// Its methods return a `ValidationFailure` for an invalid value, and throw if they exceed a limit. A schema of a
+/// few hundred bytes can otherwise take exponential time.
 struct Validator {
     static let depthMax = 256
     /// The number of pattern instructions, or of bytes compared, that count as one step.
     static let instructionsPerStep = 256
 
     /// The positions of the items or members that a keyword has evaluated.
-    typealias Evaluated = Set<Int>
+    typealias EvaluatedPositions = Set<Int>
 
     let graph: SchemaGraph
     /// The divisor that is applied to the worst-case cost of matching a pattern.
@@ -57,16 +57,16 @@ struct Validator {
     }
 
     mutating func validate(_ instance: JSONValue, against id: NodeID) throws(PayloadError)
-        -> Violation?
+        -> ValidationFailure?
     {
-        var evaluated = Evaluated()
+        var evaluated = EvaluatedPositions()
         return try apply(id, to: instance, &evaluated)
     }
 
     /// Evaluates a schema. If the instance is valid, this method adds the children that the schema evaluated to
     /// `evaluated`.
-    mutating func apply(_ id: NodeID, to instance: JSONValue, _ evaluated: inout Evaluated)
-        throws(PayloadError) -> Violation?
+    mutating func apply(_ id: NodeID, to instance: JSONValue, _ evaluated: inout EvaluatedPositions)
+        throws(PayloadError) -> ValidationFailure?
     {
         try spend(1)
         guard dynamicScope.count < Self.depthMax else {
@@ -76,9 +76,9 @@ struct Validator {
         dynamicScope.append(node.keywords.resource)
         defer { dynamicScope.removeLast() }
         if let problem = try checkAssertions(node, instance) {
-            return Violation(node: id, problem: problem)
+            return ValidationFailure(node: id, problem: problem)
         }
-        var own = Evaluated()
+        var own = EvaluatedPositions()
         if let violation = try applySubschemas(id, to: instance, &own) { return violation }
         if let items = instance.array, let violation = try validate(items, against: id, &own) {
             return violation
@@ -94,8 +94,8 @@ struct Validator {
     }
 
     private mutating func applySubschemas(
-        _ id: NodeID, to instance: JSONValue, _ evaluated: inout Evaluated
-    ) throws(PayloadError) -> Violation? {
+        _ id: NodeID, to instance: JSONValue, _ evaluated: inout EvaluatedPositions
+    ) throws(PayloadError) -> ValidationFailure? {
         let node = graph.nodes[id]
         for reference in node.keywords.references {
             // A dynamic reference searches each enclosing scope for its anchor.
@@ -109,19 +109,19 @@ struct Validator {
         if let branches = node.keywords.anyOf {
             let enough = graph.hasUnevaluatedKeywords ? branches.count : 1
             guard try countMatches(branches, instance, upTo: enough, &evaluated) > 0 else {
-                return Violation(node: id, problem: "matches none of the schemas of anyOf")
+                return ValidationFailure(node: id, problem: "matches none of the schemas of anyOf")
             }
         }
         if let branches = node.keywords.oneOf {
             let count = try countMatches(branches, instance, upTo: 2, &evaluated)
             guard count == 1 else {
-                return Violation(
+                return ValidationFailure(
                     node: id,
                     problem: "matches \(count == 0 ? "none" : "several") of the schemas of oneOf")
             }
         }
         if let excluded = node.keywords.not, try validate(instance, against: excluded) == nil {
-            return Violation(node: id, problem: "matches the schema of not")
+            return ValidationFailure(node: id, problem: "matches the schema of not")
         }
         guard let condition = node.keywords.condition,
             let branch = try apply(condition.if, to: instance, &evaluated) == nil
@@ -131,7 +131,8 @@ struct Validator {
     }
 
     private mutating func countMatches(
-        _ branches: [NodeID], _ instance: JSONValue, upTo limit: Int, _ evaluated: inout Evaluated
+        _ branches: [NodeID], _ instance: JSONValue, upTo limit: Int,
+        _ evaluated: inout EvaluatedPositions
     ) throws(PayloadError) -> Int {
         var count = 0
         for branch in branches where count < limit {

@@ -101,7 +101,7 @@ struct ProtobufCompatibility {
                 $0.fields.contains { reader.field(number: $0.number)?.oneof != nil }
             }.map(\.name))
         for field in writer.fields {
-            let site = Site(message: writer, field: field, path: "\(path)/\(field.number)")
+            let site = FieldLocation(message: writer, field: field, path: "\(path)/\(field.number)")
             if let other = reader.field(number: field.number) {
                 compareTypes(field, other, at: site)
                 compareLabels(other, at: site)
@@ -128,7 +128,9 @@ struct ProtobufCompatibility {
         compareOneofs(writer, reader, path: path)
     }
 
-    private mutating func compareTypes(_ old: ProtobufField, _ new: ProtobufField, at site: Site) {
+    private mutating func compareTypes(
+        _ old: ProtobufField, _ new: ProtobufField, at site: FieldLocation
+    ) {
         let (oldEntry, newEntry) = (writerTypes.mapEntry(of: old), readerTypes.mapEntry(of: new))
         if let oldEntry, let newEntry {
             compareTypes(oldEntry.key, newEntry.key, at: site)
@@ -163,7 +165,7 @@ struct ProtobufCompatibility {
         )
     }
 
-    private mutating func compareLabels(_ new: ProtobufField, at site: Site) {
+    private mutating func compareLabels(_ new: ProtobufField, at site: FieldLocation) {
         let old = site.field
         let isExplicitChange = old.label != new.label && old.label != .none && new.label != .none
         if isExplicitChange, old.kind.isPackable, new.kind.isPackable {
@@ -220,14 +222,14 @@ struct ProtobufCompatibility {
     // MARK: Reporting
 
     /// A field of the writer's schema, and its location.
-    private struct Site {
+    private struct FieldLocation {
         let message: ProtobufMessage
         let field: ProtobufField
         let path: String
     }
 
     private mutating func report(
-        _ kind: String, _ site: Site, _ predicate: String, fix: String,
+        _ kind: String, _ site: FieldLocation, _ predicate: String, fix: String,
         severity: Incompatibility.Severity = .error
     ) {
         // Warnings may use only half of the limit, so that they never displace errors.

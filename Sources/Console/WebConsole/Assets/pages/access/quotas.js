@@ -80,7 +80,7 @@ export default function quotasPage() {
 /** The changes that remove every limit of `quota`. */
 const removalOf = (quota) => Object.fromEntries(Object.keys(quota?.limits ?? {}).map((name) => [name, null]));
 
-/** Opens the dialog that edits `quota`, or that adds a quota if `quota` is null.
+/** Opens the dialog that edits `quota`, or that adds a quota if `quota` is null. */
 function openQuota(quota) {
   const entityTypes = ({ scope = 'user' }) => (quota ? Object.keys(quota.entity) : scope.split(' '));
   const limitsFor = (values) => LIMITS.filter(({ isForIP = false }) => isForIP === entityTypes(values).includes('ip'));

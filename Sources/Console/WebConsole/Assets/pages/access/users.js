@@ -53,7 +53,7 @@ export default function usersPage() {
   ];
 }
 
-/** Opens the dialog that changes the password of `credential`, or that adds a user if `credential` is null.
+/** Opens the dialog that changes the password of `credential`, or that adds a user if `credential` is null. */
 function openPassword(credential) {
   openForm({
     title: credential ? `Change the password of ${credential.name}` : 'Add user',

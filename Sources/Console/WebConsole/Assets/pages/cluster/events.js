@@ -16,7 +16,7 @@ export const EVENT_KINDS = {
   topic: { label: 'Topics', symbol: 'topic' },
 };
 
-/** Returns a list of events. With `isBrief`, the list omits the affected partitions.
+/** Returns a list of events. With `isBrief`, the list omits the affected partitions. */
 export function eventList(events, { isBrief = false } = {}) {
   if (events.length === 0) {
     return emptyState('clock', 'No events', 'Elections, ISR changes and rebalances appear here with their causes.');

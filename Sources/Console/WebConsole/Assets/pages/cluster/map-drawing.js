@@ -2,11 +2,10 @@
 
 import { token } from '../../core/theme.js';
 
-/** The size in pixels below which a tile is drawn as a plain square.
+/** The size in pixels below which a tile is drawn as a plain square. */
 const SHAPE_SIZE_MIN = 7;
 
-/** The style of each replica state. The states differ in shape or brightness, not only in hue. Each colour is a name
-/** from tokens.css. */
+/** The style of each replica state. The styles differ in shape or brightness as well as in hue. */
 export const REPLICA_STYLES = {
   leader: { label: 'Leader', fill: 'accent-fill', ink: 'on-fill' },
   elected: { label: 'New leader', fill: 'elected', ink: 'on-fill', isRound: true },

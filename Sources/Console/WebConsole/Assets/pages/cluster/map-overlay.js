@@ -5,7 +5,7 @@ import { count } from '../../core/format.js';
 import { properties } from '../../ui/layout.js';
 import { replicaList } from '../topics/replicas.js';
 
-/** The maximum number of paths to draw. More paths would hide the map, so an even sample is drawn.
+/** The maximum number of paths to draw. More paths would hide the map, so an even sample is drawn. */
 const PATHS_MAX = 36;
 
 /** Returns the centre of a replica's tile relative to the map, or undefined if the map does not show the replica. */
@@ -15,8 +15,7 @@ function centre({ layouts, canvases }, brokerID, name) {
   return tile && { x: canvas.offsetLeft + tile.x + layout.size / 2, y: canvas.offsetTop + tile.y + layout.size / 2 };
 }
 
-/** Returns the paths of the leader moves. `map` holds the `layouts` and the `canvases` by broker ID. CSS animates each
-/** path once, when the path appears.
+/** Returns the animated paths of the leader moves. `map` holds the `layouts` and the `canvases` by broker ID. */
 export function movePaths(map, moves) {
   const shown = new Set([...map.layouts.values()].flatMap(({ tiles }) => tiles.map((tile) => tile.partition.name)));
   const visible = [...moves].filter(([name]) => shown.has(name));

@@ -17,8 +17,7 @@ import { isUnavailable, replicaState } from './model.js';
 
 const NAVIGATION_KEYS = ['ArrowLeft', 'ArrowRight', 'ArrowUp', 'ArrowDown', 'Home', 'End'];
 
-/** Creates the state of the map. `cursor` is the `{ brokerID, name }` of the replica that the pointer or the arrow keys
-/** have selected. */
+/** Creates the state of the map. `cursor` is the `{ brokerID, name }` of the selected replica. */
 function createState() {
   const state = { width: 0, canvases: new Map(), cursor: null };
   // All cards have the same width. The redraw changes their height, which must not happen inside the callback.

@@ -38,7 +38,7 @@ export class Draft {
       ?.map(({ message }) => message)
       .join(' ');
 
-  /** Sets a setting. An empty value removes the setting.
+  /** Sets a setting. An empty value removes the setting. */
   set(name, value) {
     if (value === '') this.values.delete(name);
     else this.values.set(name, value);
@@ -51,8 +51,7 @@ export class Draft {
     for (const name of this.errors.keys()) this.used.add(name);
   }
 
-  /** Switches between the form and the JSON view. While the JSON is invalid, the view does not change, so that the text
-  /** is not lost.
+  /** Switches between the form and the JSON view, unless the JSON is invalid and its text would be lost. */
   showJSON(isJSON) {
     if (this.syntaxError) return;
     this.json = isJSON ? JSON.stringify(Object.fromEntries(this.values), null, 2) : null;

@@ -92,7 +92,7 @@ function formView(draft) {
   ];
 }
 
-/** Returns the attributes that bind a form control to a setting of the draft.
+/** Returns the attributes that bind a form control to a setting of the draft. */
 function bound(draft, name) {
   const change = (event) => draft.set(name, event.target.value);
   return { value: draft.values.get(name) ?? '', error: draft.error(name), oninput: change, onchange: change };
@@ -133,8 +133,7 @@ function identityFields(draft) {
   ];
 }
 
-/** Returns true for a setting that the form shows by default. Plug-ins rarely mark their credentials as important, but
-/** most connectors need them. */
+/** Returns true if the form shows a setting by default. Credentials count, because most connectors need them. */
 function isMain({ name, isRequired, importance, type }) {
   return isRequired || importance === 'HIGH' || type === 'PASSWORD' || /\.(user|username|key\.id)$/.test(name);
 }

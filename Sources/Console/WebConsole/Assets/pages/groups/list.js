@@ -55,8 +55,7 @@ export function lagColumns(rows) {
   ];
 }
 
-/** Returns a table of groups. `linkQuery` selects the tab that a group's link opens. The other options are passed to
-/** `table`. */
+/** Returns a `table` of groups. `linkQuery` selects the tab that a group's link opens. */
 export function groupTable(rows, { linkQuery, ...options }) {
   return table({
     label: 'groups',

@@ -5,7 +5,7 @@ import { h } from '../../core/dom.js';
 import { openForm } from '../../ui/dialog.js';
 import { fieldRow, numberField, selectField } from '../../ui/fields.js';
 
-/** How long the download URL stays valid. The browser reads the file only after `click` has returned.
+/** How long the download URL stays valid. The browser reads the file only after `click` has returned. */
 const FILE_LIFETIME_MS = 60_000;
 
 /** Opens the export dialog. `query` holds the start and the search terms of the Records tab. */

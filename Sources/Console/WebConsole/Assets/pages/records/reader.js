@@ -3,7 +3,7 @@
 import { get } from '../../core/api.js';
 import { redraw } from '../../core/view.js';
 
-/** The maximum numbers of records on the page. Beyond these limits, the earliest records are dropped.
+/** The maximum numbers of records on the page. Beyond these limits, the earliest records are dropped. */
 const RETAINED_MAX = 500;
 const RETAINED_WHILE_FOLLOWING = 100;
 /** A search pauses after this many requests, and the user decides whether it continues. */
@@ -23,7 +23,7 @@ export class RecordReader {
   records = [];
   warnings = [];
   error = null;
-  /** The reader's activity: `reading`, `following` or `idle`.
+  /** The reader's activity: `reading`, `following` or `idle`. */
   activity = 'idle';
   scanned = 0;
   scannedBytes = 0;

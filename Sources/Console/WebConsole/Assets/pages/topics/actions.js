@@ -62,7 +62,7 @@ export function openAddPartitions({ name, partitions }) {
   });
 }
 
-/** Returns true if changing this setting can delete records.
+/** Returns true if changing this setting can delete records. */
 const deletesRecords = (setting) => /retention|cleanup\.policy/.test(setting);
 
 async function configure(name, setting, value) {

@@ -28,7 +28,7 @@ export function partitionBadge({ leader, replicas, isr }) {
   return isr.length < replicas.length ? badge('warning', 'Under-replicated') : badge('good', 'In sync');
 }
 
-/** Returns the health badge of a topic. `offline` and `underReplicated` are numbers of partitions.
+/** Returns the health badge of a topic. `offline` and `underReplicated` are numbers of partitions. */
 export function topicBadge({ offline, underReplicated }) {
   if (offline > 0) return badge('bad', `${count(offline)} offline`);
   if (underReplicated > 0) return badge('warning', `${count(underReplicated)} under-replicated`);

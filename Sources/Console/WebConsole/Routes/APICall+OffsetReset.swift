@@ -4,7 +4,7 @@ internal import Model
 internal import TextFormats
 
 /// The routes that reset a group's offsets. The reset commits exactly the offsets that the user has previewed.
-extension Call {
+extension APICall {
     private enum ResetTarget { case earliest, latest, offset, time, shift }
 
     func previewReset() async throws -> JSONValue {

@@ -6,7 +6,7 @@ internal import Model
 ///
 /// If any listener authenticates its clients, the console never uses a listener that does not. An unauthenticated
 /// inter-broker listener usually belongs to a super user, so it would bypass every ACL.
-struct ListenerChoice {
+struct ListenerSelection {
     let node: NodeConfiguration
     let trustStore: TLSSettings.Store?
     /// Whether the console uses HTTPS or a loopback address. The console accepts private keys only in that case.

@@ -6,7 +6,7 @@ internal import Wire
 internal import WireMessages
 
 /// The route about the controller's balancer, whose requests and state are cluster-wide broker configs.
-extension Call {
+extension APICall {
     /// A config that every Martlet broker reports, and no Apache Kafka broker does.
     private static let balancerEnableKey = "balancer.enable"
     /// The maximum number of brokers that a request tries in order to find a Martlet broker, which has the balancer's

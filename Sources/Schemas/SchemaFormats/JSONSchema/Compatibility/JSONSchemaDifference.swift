@@ -1,7 +1,7 @@
 internal import Model
 
 /// A constraint by which a reader's JSON subschema accepts fewer values than the writer's subschema.
-struct Difference {
+struct JSONSchemaDifference {
     /// The position of a value inside its parent.
     enum Step {
         case property(Identifier)
@@ -10,8 +10,8 @@ struct Difference {
 
     /// The name that Confluent's registry uses for this kind of difference.
     let kind: String
-    let writer: Facet
-    let reader: Facet
+    let writer: SchemaFacet
+    let reader: SchemaFacet
     /// The keyword's path below the subschema, such as `maxLength`.
     let keyword: String?
     /// The problem as a phrase that follows `subject` in the message, such as "has fewer alternatives".
@@ -36,22 +36,22 @@ struct Difference {
 }
 
 /// The differences between two facets.
-struct Differences {
+struct FacetDifferences {
     static let countMax = 20
 
-    let writer: Facet
-    let reader: Facet
-    private(set) var errors: [Difference] = []
-    private(set) var warnings: [Difference] = []
+    let writer: SchemaFacet
+    let reader: SchemaFacet
+    private(set) var errors: [JSONSchemaDifference] = []
+    private(set) var warnings: [JSONSchemaDifference] = []
 
-    init(writer: Facet, reader: Facet) { (self.writer, self.reader) = (writer, reader) }
+    init(writer: SchemaFacet, reader: SchemaFacet) { (self.writer, self.reader) = (writer, reader) }
 
     var isCompatible: Bool { errors.isEmpty }
 
     /// An estimate of the memory in bytes that the differences occupy.
     var size: Int {
         (errors + warnings).reduce(0) {
-            $0 + MemoryLayout<Difference>.stride + $1.problem.utf8.count + 32
+            $0 + MemoryLayout<JSONSchemaDifference>.stride + $1.problem.utf8.count + 32
                 * $1.reversedPath.count
         }
     }
@@ -61,21 +61,21 @@ struct Differences {
         severity: Incompatibility.Severity = .error
     ) {
         add(
-            Difference(
+            JSONSchemaDifference(
                 kind: kind, writer: writer, reader: reader, keyword: keyword, problem: problem,
                 fix: fix, severity: severity))
     }
 
     /// Adds the differences of a subschema. `step` is the property or item that the subschema applies to, or nil if the
     /// subschema applies to the same value.
-    mutating func add(_ nested: Differences, at step: Difference.Step? = nil) {
+    mutating func add(_ nested: FacetDifferences, at step: JSONSchemaDifference.Step? = nil) {
         for var difference in nested.errors + nested.warnings {
             if let step { difference.reversedPath.append((writer.node, step)) }
             add(difference)
         }
     }
 
-    private mutating func add(_ difference: Difference) {
+    private mutating func add(_ difference: JSONSchemaDifference) {
         if difference.severity == .error, errors.count < Self.countMax { errors.append(difference) }
         if difference.severity == .warning, warnings.count < Self.countMax {
             warnings.append(difference)

@@ -5,7 +5,7 @@ internal import Ports
 internal import TextFormats
 
 /// The routes about ACLs, SCRAM users and quotas.
-extension Call {
+extension APICall {
     private static var resourceTypes: KeyValuePairs<String, AclResourceType> {
         [
             "TOPIC": .topic, "GROUP": .group, "CLUSTER": .cluster,

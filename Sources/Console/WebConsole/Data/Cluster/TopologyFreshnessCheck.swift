@@ -4,7 +4,7 @@ internal import Platform
 /// A check that avoids reloading an unchanged topology, based on the time of the node's latest metadata change.
 ///
 /// Loading 10,000 partitions every second would be most of the cost of an open console.
-struct ChangeWatcher {
+struct TopologyFreshnessCheck {
     /// The time within which every broker is expected to have applied a metadata change.
     private static let propagationTime = Duration.seconds(3)
     /// The age at which a topology is reloaded anyway, because this node may be cut off from the controller.

@@ -6,7 +6,7 @@ internal import TextFormats
 ///
 /// A request contains only the settings that change. The console merges them into the worker's copy of the
 /// configuration, so an unchanged secret never passes through the browser (decision 0136).
-extension Call {
+extension APICall {
     /// A connector's configuration before and after a request.
     private struct ConnectorChange {
         let name: String
@@ -23,15 +23,15 @@ extension Call {
             Set(before.keys).union(after.keys).filter { before[$0] != after[$0] }.sorted().map {
                 name in
                 object([
-                    "name": name, "before": before[name].map { secrets.shown(name, $0) },
-                    "after": after[name].map { secrets.shown(name, $0) },
+                    "name": name, "before": before[name].map { secrets.maskedValue(name, $0) },
+                    "after": after[name].map { secrets.maskedValue(name, $0) },
                 ])
             }
         }
 
         /// Sets a setting, or removes it if `value` is nil. A value that equals the masked current value is ignored.
         mutating func set(_ name: String, to value: String?) {
-            if let current = before[name], value == secrets.shown(name, current) { return }
+            if let current = before[name], value == secrets.maskedValue(name, current) { return }
             if value?.contains(ConnectorSecrets.mask) == true {
                 let message = "The value of \(name) contains \(ConnectorSecrets.mask)."
                 errors.append((name, message + " Enter the whole value, including its secret."))
@@ -45,7 +45,8 @@ extension Call {
             _ method: String, _ path: [String], _ body: JSONValue, to worker: ConnectWorker
         ) async throws(APIError) -> JSONValue {
             do { return try await worker.request(method, path, body: body) } catch {
-                throw APIError(error.code, secrets.removed(from: error.message, config: before))
+                throw APIError(
+                    error.code, secrets.maskingSecrets(in: error.message, config: before))
             }
         }
     }
@@ -65,7 +66,7 @@ extension Call {
                 "PUT", ["connector-plugins", plugin, "config", "validate"], change.body, to: worker)
             for value in (result["configs"]?.array ?? []).compactMap({ $0["value"] }) {
                 for message in (value["errors"]?.array ?? []).compactMap(\.string) {
-                    let shown = change.secrets.removed(from: message, config: change.before)
+                    let shown = change.secrets.maskingSecrets(in: message, config: change.before)
                     change.errors.append((value["name"]?.string ?? "connector.class", shown))
                 }
             }

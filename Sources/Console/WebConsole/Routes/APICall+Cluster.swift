@@ -9,7 +9,7 @@ internal import Wire
 internal import WireMessages
 
 /// The routes about the cluster and its brokers.
-extension Call {
+extension APICall {
     private static let catchUpMax = 200
 
     func cluster() async throws -> HTTPResponse {

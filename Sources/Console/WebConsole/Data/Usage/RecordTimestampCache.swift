@@ -6,7 +6,7 @@ internal import Platform
 ///
 /// Each cache miss fetches one batch. The caller limits the number of fetches, and a stalled group needs no further
 /// fetch.
-actor RecordAges {
+actor RecordTimestampCache {
     /// A record's position. The topic ID distinguishes a topic from an earlier topic with the same name.
     private struct Position: Hashable {
         let topic: TopicID

@@ -6,7 +6,7 @@ internal import TextFormats
 ///
 /// Connect has no ACLs of its own, so these routes require an ACL on the Kafka cluster: Describe and
 /// DescribeConfigs to read, and Alter to change a connector.
-extension Call {
+extension APICall {
     func connectors() async throws -> JSONValue {
         var clusters: [JSONValue] = []
         for worker in try await workers(for: .describeConfigs) {
@@ -46,7 +46,7 @@ extension Call {
             // A worker with topic.tracking.enable=false responds with 403.
             guard error.code == .forbidden else { throw error }
         }
-        let shown = config.sorted { $0.key < $1.key }.map { ($0, secrets.shown($0, $1)) }
+        let shown = config.sorted { $0.key < $1.key }.map { ($0, secrets.maskedValue($0, $1)) }
         return Self.connector(name, status: status, config: config, secrets: secrets)
             .adding(["config": object(entries: shown), "topics": topics ?? .array([])])
     }
@@ -139,7 +139,7 @@ extension Call {
     ) -> JSONValue {
         func message(_ value: JSONValue?) -> String? {
             guard let text = value?.string else { return nil }
-            return secrets.removed(from: text, config: config)
+            return secrets.maskingSecrets(in: text, config: config)
         }
         func state(_ value: JSONValue?) -> JSONValue {
             object([

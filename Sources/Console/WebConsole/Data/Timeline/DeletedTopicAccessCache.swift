@@ -9,7 +9,7 @@ internal import WireMessages
 ///
 /// A Metadata request for a missing topic fails with an authorization error if the user may not describe it. The
 /// results are cached, because the broker logs each denial.
-actor DeletedTopics {
+actor DeletedTopicAccessCache {
     private static let namesMax = 1_000
     private static let maxAge = Duration.minutes(1)
 

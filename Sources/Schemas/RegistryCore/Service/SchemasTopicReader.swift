@@ -6,7 +6,7 @@ internal import Synchronization
 internal import Telemetry
 
 /// The reader of the schemas topic, which replays it into the store. A topic that does not exist counts as empty.
-final class SchemaLog {
+final class SchemasTopicReader {
     typealias Completion = (RegistryError?) -> Void
 
     private struct Waiter {

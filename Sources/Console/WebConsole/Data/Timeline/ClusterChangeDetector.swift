@@ -5,7 +5,7 @@ internal import Telemetry
 
 /// A detector of cluster changes that compares consecutive topologies, for a console that has no access to the metadata
 /// log.
-actor ChangeDetector {
+actor ClusterChangeDetector {
     private(set) var log = ClusterChangeLog()
     private var previous: Topology?
     private var controllerEpoch: Term?

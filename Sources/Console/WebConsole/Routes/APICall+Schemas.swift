@@ -7,7 +7,7 @@ internal import TextFormats
 ///
 /// The registry receives the user's credentials. It may have no authorization of its own, so the console also requires
 /// the Describe permission on a subject's topic or on the cluster.
-extension Call {
+extension APICall {
     func registry() throws(APIError) -> RegistryConnection {
         guard let registry = identity.registry else {
             throw APIError(
@@ -18,7 +18,7 @@ extension Call {
         return registry
     }
 
-    private static func shows(_ subject: String, _ topology: Topology) -> Bool {
+    private static func isVisible(_ subject: String, _ topology: Topology) -> Bool {
         topology.allowsOnCluster(.describe)
             || topicName(of: subject).flatMap { topology[$0] } != nil
     }
@@ -37,7 +37,7 @@ extension Call {
         guard !["", ".", ".."].contains(subject) else {
             throw parameters.invalid("subject", "a subject's name")
         }
-        guard Self.shows(subject, try await view.topology.value()) else {
+        guard Self.isVisible(subject, try await view.topology.value()) else {
             throw APIError(
                 .forbidden,
                 "This requires the Describe permission on the subject's topic or the cluster.")
@@ -51,7 +51,7 @@ extension Call {
             try client.subjects()
         }
         return object([
-            "subjects": subjects.filter { Self.shows($0, topology) }.sorted(),
+            "subjects": subjects.filter { Self.isVisible($0, topology) }.sorted(),
             "compatibility": try await compatibilityLevel(of: nil),
         ])
     }

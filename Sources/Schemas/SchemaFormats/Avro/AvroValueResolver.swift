@@ -1,5 +1,5 @@
 /// A converter of values from the writer's Avro schema to the reader's Avro schema.
-struct Resolver {
+struct AvroValueResolver {
     private let rules: ResolutionRules
     /// Whether to reject a conversion that the specification allows but that changes the meaning of the value.
     private let rejectsMisreading: Bool
@@ -89,7 +89,7 @@ struct Resolver {
     }
 
     private func scalar(_ value: AvroValue, _ pair: TypePair) throws(PayloadError) -> AvroValue {
-        if rejectsMisreading, let change = rules.changedMeaning(pair) {
+        if rejectsMisreading, let change = rules.logicalTypeChange(pair) {
             throw PayloadError(
                 "The value was written as \(change.writer.summary) and would be misread as \(change.reader.summary)."
             )

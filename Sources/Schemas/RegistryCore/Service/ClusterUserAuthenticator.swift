@@ -10,7 +10,7 @@ internal import WireMessages
 ///
 /// The registry connects to a broker with the client's credentials and requests the client's permissions over that
 /// connection. The broker therefore applies its own users, ACLs and super users.
-final class ClusterUsers {
+final class ClusterUserAuthenticator {
     typealias Credentials = BasicAuthenticator.Credentials
     typealias Verdict = BasicAuthenticator.Verdict<UserSession>
     typealias Completion = (Verdict) -> Void

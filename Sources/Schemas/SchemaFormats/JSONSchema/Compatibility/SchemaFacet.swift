@@ -2,7 +2,7 @@
 ///
 /// A subschema with several kinds of keywords, such as `type` and `enum`, counts as the `allOf` of its facets. A list
 /// of types counts as an `anyOf`.
-struct Facet: Hashable {
+struct SchemaFacet: Hashable {
     enum Kind: Hashable {
         case anything, nothing
         case type(InstanceType)
@@ -21,7 +21,7 @@ struct Facet: Hashable {
         case allOf, anyOf, oneOf
     }
 
-    let side: Side
+    let side: SchemaRole
     let node: NodeID
     let kind: Kind
 
@@ -49,7 +49,7 @@ struct Facet: Hashable {
 }
 
 /// The role of a schema in a comparison.
-enum Side {
+enum SchemaRole {
     case writer, reader
 }
 
@@ -58,32 +58,34 @@ struct SchemaPair {
     let writer: SchemaGraph
     let reader: SchemaGraph
 
-    subscript(side: Side) -> SchemaGraph { side == .writer ? writer : reader }
+    subscript(side: SchemaRole) -> SchemaGraph { side == .writer ? writer : reader }
 
-    subscript(facet: Facet) -> SchemaNode { self[facet.side].nodes[facet.node] }
+    subscript(facet: SchemaFacet) -> SchemaNode { self[facet.side].nodes[facet.node] }
 
     /// Returns the facet for a whole subschema, after following references. An absent subschema accepts anything.
-    func facet(_ node: NodeID?, _ side: Side) -> Facet {
+    func facet(_ node: NodeID?, _ side: SchemaRole) -> SchemaFacet {
         var node = node ?? SchemaGraph.anything
         // A longer chain of references counts as a conjunction, whose comparison has a depth limit.
         for _ in 0..<32 {
             let keywords = self[side].nodes[node].keywords
             let kinds = Self.kinds(of: keywords)
             if keywords.references.isEmpty, kinds.count <= 1 {
-                return Facet(side: side, node: node, kind: kinds.first ?? .anything)
+                return SchemaFacet(side: side, node: node, kind: kinds.first ?? .anything)
             }
             guard kinds.isEmpty, keywords.references.count == 1 else { break }
             node = keywords.references[0].target
         }
-        return Facet(side: side, node: node, kind: .conjunction)
+        return SchemaFacet(side: side, node: node, kind: .conjunction)
     }
 
     /// Returns the branches of an `allOf`, `anyOf` or `oneOf` facet.
-    func branches(of parent: Facet) -> [Facet] {
+    func branches(of parent: SchemaFacet) -> [SchemaFacet] {
         let keywords = self[parent].keywords
-        func facets(_ nodes: [NodeID]?) -> [Facet] { (nodes ?? []).map { facet($0, parent.side) } }
-        func parts(_ kinds: [Facet.Kind]) -> [Facet] {
-            kinds.map { Facet(side: parent.side, node: parent.node, kind: $0) }
+        func facets(_ nodes: [NodeID]?) -> [SchemaFacet] {
+            (nodes ?? []).map { facet($0, parent.side) }
+        }
+        func parts(_ kinds: [SchemaFacet.Kind]) -> [SchemaFacet] {
+            kinds.map { SchemaFacet(side: parent.side, node: parent.node, kind: $0) }
         }
         return switch parent.kind {
         case .allOf: facets(keywords.allOf)
@@ -96,9 +98,9 @@ struct SchemaPair {
         }
     }
 
-    private static func kinds(of keywords: Keywords) -> [Facet.Kind] {
+    private static func kinds(of keywords: Keywords) -> [SchemaFacet.Kind] {
         guard !keywords.rejectsEverything else { return [.nothing] }
-        var kinds: [Facet.Kind] = keywords.allowedValues.indices.map { .values($0) }
+        var kinds: [SchemaFacet.Kind] = keywords.allowedValues.indices.map { .values($0) }
         if keywords.allOf != nil { kinds.append(.allOf) }
         if keywords.anyOf != nil { kinds.append(.anyOf) }
         if keywords.oneOf != nil { kinds.append(.oneOf) }

@@ -7,7 +7,7 @@ internal import Wire
 internal import WireMessages
 
 /// The routes that describe groups.
-extension Call {
+extension APICall {
     /// The parts of a description that all types of groups have.
     struct GroupState {
         var state: String

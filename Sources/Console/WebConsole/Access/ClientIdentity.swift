@@ -6,7 +6,7 @@ internal import SASL
 internal import Telemetry
 
 /// The clients and caches that belong to one set of credentials. Only sessions with equal credentials share them.
-final class Identity: Sendable {
+final class ClientIdentity: Sendable {
     let view: ClusterView
     /// The user's password or access token as the value of an HTTP `Authorization` header, or nil if there is none.
     let authorization: String?

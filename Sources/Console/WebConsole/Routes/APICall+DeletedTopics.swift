@@ -3,7 +3,7 @@ internal import Model
 internal import TextFormats
 
 /// The routes about deleted topics. The controller checks the user's ACLs.
-extension Call {
+extension APICall {
     /// How long a request waits for an undeletion. The undeletion continues in the cluster after that.
     private static let undeletionWaitMax = Duration.seconds(25)
 

@@ -6,7 +6,7 @@ internal import TextFormats
 internal import WireMessages
 
 /// The routes that check and register a schema version.
-extension Call {
+extension APICall {
     private static let schemaBytesMax = 1 << 20
     private static let referencesMax = 100
 

@@ -2,7 +2,7 @@ internal import ClientRuntime
 internal import Model
 internal import TextFormats
 
-extension Call {
+extension APICall {
     func topics() async throws -> JSONValue {
         let topology = try await view.observedTopology().topology
         let sample = await view.sampler.usage().sample

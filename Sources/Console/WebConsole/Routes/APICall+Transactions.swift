@@ -4,7 +4,7 @@ internal import Model
 internal import TextFormats
 
 /// The routes about transactions and partition reassignments.
-extension Call {
+extension APICall {
     private static let describedTransactionsMax = 200
 
     func transactions() async throws -> JSONValue {
