@@ -5,6 +5,7 @@ internal import InternalRecords
 internal import Model
 internal import Records
 internal import RegistryClient
+internal import SchemaFormats
 internal import TextFormats
 internal import ToolKit
 
