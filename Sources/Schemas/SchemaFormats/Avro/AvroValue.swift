@@ -68,7 +68,7 @@ struct ValueBudget {
         }
         if SchemaCancellation.isCancelled(spending: count, of: remaining) {
             remaining = 0
-            throw ValueError(SchemaCancellation.message)
+            throw PayloadError(SchemaCancellation.message)
         }
         remaining -= count
     }
