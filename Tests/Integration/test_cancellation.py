@@ -29,7 +29,7 @@ class Disconnects(ChildProcessTest):
     def setUp(self):
         self.start()
 
-    def assert_disconnecting_stops_the_work(self, pid, port, path, body=None, clients=1):
+    def assert_disconnecting_stops_the_work(self, pid, port, path, body=None, clients=1, cpu_seconds_max=2.5):
         """Sends requests that need many seconds of CPU time, and disconnects while process `pid` works on them."""
         with contextlib.ExitStack() as connections:
             started = cpu_seconds(pid)
@@ -43,7 +43,9 @@ class Disconnects(ChildProcessTest):
             time.sleep(1)
             if (current := cpu_seconds(pid)) - previous < 0.1:
                 break
-            self.assertLess(current - disconnected, 2.5, "The process still works on the abandoned requests.")
+            self.assertLess(
+                current - disconnected, cpu_seconds_max, "The process still works on the abandoned requests."
+            )
             previous = current
 
     def test_the_registry_stops_comparing_schemas(self):
@@ -69,8 +71,10 @@ class Disconnects(ChildProcessTest):
         self.assert_disconnecting_stops_the_work(self.node.child(), self.console.port, path, clients=2)
 
     def test_connect_stops_decoding_the_record_of_a_dry_run(self):
-        fields = [{"name": f"f{number}", "type": "null" if number else "boolean"} for number in range(7)]
-        schema = json.dumps({"type": "array", "items": {"type": "record", "name": "R", "fields": fields}})
+        item = "boolean"
+        for depth in range(7):
+            item = {"type": "record", "name": f"R{depth}", "fields": [{"name": "f", "type": item}]}
+        schema = json.dumps({"type": "array", "items": item})
         prefix = b"\0" + self.registry.register("t-value", schema).to_bytes(4, "big")
         worker = StandaloneWorker(self.cluster, self.cluster.directory, self.cluster.port_base + 70)
         self.addCleanup(worker.kill)
@@ -83,9 +87,12 @@ class Disconnects(ChildProcessTest):
             "value.converter.schema.registry.url": f"http://127.0.0.1:{registry_port(1)}",
         }
         # The array lacks its end marker, so the decoder does all the work of the request and then fails.
-        value = base64.b64encode(prefix + zigzag(250_000) + bytes(250_000)).decode()
+        value = base64.b64encode(prefix + zigzag(100_000) + bytes(100_000)).decode()
         body = json.dumps({"config": config, "record": {"encoding": "base64", "value": value}})
-        self.assert_disconnecting_stops_the_work(worker.process.pid, worker.port, "/dry-run", body, clients=30)
+        # Parsing the bodies cannot be cancelled. Without cancellation, a debug build needs about 14 s for all requests.
+        self.assert_disconnecting_stops_the_work(
+            worker.process.pid, worker.port, "/dry-run", body, clients=30, cpu_seconds_max=5
+        )
 
 
 if __name__ == "__main__":
