@@ -28,7 +28,9 @@ enum Layer: String, Sendable {
             // This list excludes `Ports`, `Telemetry` and the wire messages.
             ModuleSet(
                 layers: [.stateMachines],
-                modules: ["Bytes", "Model", "TextFormats", "InternalRecords", "Configuration"])
+                modules: [
+                    "Bytes", "Model", "TextFormats", "InternalRecords", "Settings", "Configuration",
+                ])
         case .io: ModuleSet(layers: [.core, .io], modules: ["TextFormats"])
         case .client: ModuleSet(layers: [.core, .formats, .client])
         case .streams: ModuleSet(layers: [.core, .formats, .client, .streams])
@@ -90,7 +92,7 @@ enum ModuleLayers {
         "martlet": ModuleSet(
             layers: [.tools],
             modules: [
-                "TextFormats", "Configuration", "Telemetry", "HTTP", "HTTPServer",
+                "TextFormats", "Settings", "Configuration", "Telemetry", "HTTP", "HTTPServer",
                 "ChildSupervision",
                 "ServerCore", "Broker", "ClientSetup", "RegistryServer", "WebConsole",
             ]),
