@@ -112,9 +112,12 @@ package final class ReplicaManager {
                 partition.leader?.changeFailed(proposal.change)
             }
         case .rejected:
+            context.metrics.isrChangeFailed()
             partition.leader?.changeFailed(proposal.change)
             partition.leadershipTransfer?.end()
-        case .superseded, .retriable:
+        case .superseded:
+            context.metrics.isrChangeFailed()
+        case .retriable:
             break
         }
     }

@@ -135,6 +135,8 @@ public final class ShardMetrics {
 
     public func isrChangeProposed(isShrink: Bool) { (isShrink ? shrinks : expands).add() }
 
+    public func isrChangeFailed() { failedChanges.add() }
+
     public func recordBatchRejection(_ cause: BatchRejection) {
         switch cause {
         case .malformed(.unsupportedMagic): invalidMagic.add()
@@ -143,8 +145,6 @@ public final class ShardMetrics {
         default: break
         }
     }
-
-    func isrChangeFailed() { failedChanges.add() }
 
     public func recordSync(files: Int, latency: Duration, at now: Instant) {
         flushTime.record(latency, at: now)
