@@ -32,8 +32,6 @@ public struct Errno: Error, Hashable, Sendable, CustomStringConvertible {
 
     /// Whether a non-blocking call failed because it would have blocked.
     public var wouldBlock: Bool { code == EAGAIN || code == EWOULDBLOCK }
-    /// Whether the process or the system has run out of file descriptors.
-    public var isOutOfDescriptors: Bool { code == EMFILE || code == ENFILE }
 }
 
 extension FileError {

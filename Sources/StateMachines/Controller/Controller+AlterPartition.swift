@@ -29,11 +29,6 @@ public struct ISRChangeRequest: Sendable {
 public struct ISRChangeResult: Sendable {
     public let key: PartitionKey
     public let outcome: Result<PartitionImage, ControllerError>
-
-    public init(key: PartitionKey, outcome: Result<PartitionImage, ControllerError>) {
-        self.key = key
-        self.outcome = outcome
-    }
 }
 
 extension Controller {

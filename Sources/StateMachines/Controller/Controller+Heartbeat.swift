@@ -48,12 +48,6 @@ public struct BrokerHeartbeatReply: Hashable, Sendable {
     public var rejectedProcesses: [RejectedProcess] = []
     /// True if the other brokers cannot connect to this broker (decision 0150).
     public var isUnreachable = false
-
-    public init(isCaughtUp: Bool, isFenced: Bool, shouldShutDown: Bool) {
-        self.isCaughtUp = isCaughtUp
-        self.isFenced = isFenced
-        self.shouldShutDown = shouldShutDown
-    }
 }
 
 extension Controller {

@@ -12,17 +12,6 @@ public struct CompletedTransaction: Hashable, Sendable {
     /// The last stable offset that the log has once the marker is replicated.
     public let lastStableOffset: Offset
 
-    public init(
-        producerID: ProducerID, firstOffset: Offset, lastOffset: Offset, isAborted: Bool,
-        lastStableOffset: Offset
-    ) {
-        self.producerID = producerID
-        self.firstOffset = firstOffset
-        self.lastOffset = lastOffset
-        self.isAborted = isAborted
-        self.lastStableOffset = lastStableOffset
-    }
-
     /// The `.txnindex` entry for this transaction, or nil if it was committed.
     public var abortedTransaction: AbortedTransaction? {
         guard isAborted else { return nil }

@@ -70,11 +70,6 @@ struct NodeConnection: Sendable {
     /// True if the metadata no longer lists the peer. The client does not reconnect to such a peer.
     var isRemovedFromMetadata = false
 
-    init(peer: Peer, address: ServerAddress) {
-        self.peer = peer
-        self.address = address
-    }
-
     var connection: ConnectionID? {
         switch state {
         case .idle: nil

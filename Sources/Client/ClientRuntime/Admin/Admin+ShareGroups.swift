@@ -12,12 +12,6 @@ public struct ShareOffset: Hashable, Sendable {
     public let leaderEpoch: LeaderEpoch
     /// The number of records whose delivery is not complete, or nil if unknown (KIP-1226).
     public let lag: Int64?
-
-    public init(start: Offset?, leaderEpoch: LeaderEpoch, lag: Int64?) {
-        self.start = start
-        self.leaderEpoch = leaderEpoch
-        self.lag = lag
-    }
 }
 
 extension Admin {

@@ -86,20 +86,6 @@ public struct StreamsGroupDescription: Hashable, Sendable {
     public let members: [Member]
     public let coordinator: NodeDescription
 
-    public init(
-        id: Identifier, state: String, epoch: Int32, targetEpoch: Int32, topologyEpoch: Int32,
-        subtopologies: [Subtopology], members: [Member], coordinator: NodeDescription
-    ) {
-        self.id = id
-        self.state = state
-        self.epoch = epoch
-        self.targetEpoch = targetEpoch
-        self.topologyEpoch = topologyEpoch
-        self.subtopologies = subtopologies
-        self.members = members
-        self.coordinator = coordinator
-    }
-
     /// The application's input topics, excluding its internal topics.
     public var sourceTopics: Set<Identifier> { Set(subtopologies.flatMap(\.sources)) }
 

@@ -74,18 +74,6 @@ public struct SetAsideStore: Sendable {
         try syncDirectories([path(of: entry)])
     }
 
-    /// Durably moves an entry's log to `target`, which must be in the same log directory, and removes the entry.
-    /// Throws `alreadyExists` if `target` exists.
-    public func moveOut(_ entry: SetAsideEntry, to target: String) throws(FileError) {
-        guard !fileSystem.exists(target) else {
-            throw FileError(
-                .alreadyExists, operation: "rename", path: target, reason: "File exists")
-        }
-        try fileSystem.rename(logPath(of: entry), to: target)
-        try syncDirectories([PathName.parent(of: target), path(of: entry)])
-        try fileSystem.removeTree(path(of: entry))
-    }
-
     func syncDirectories(_ directories: [String]) throws(FileError) {
         do throws(FileError) {
             for directory in directories { try fileSystem.syncDirectory(directory) }

@@ -67,8 +67,6 @@ public final class ProduceConsumeHistory {
     private var lastRead: [TopicPartition: Offset] = [:]
     private(set) var acknowledgedTotal = 0
     public private(set) var failedCount = 0
-    /// The time at which a produced record was last acknowledged.
-    public private(set) var lastAcknowledgement = Instant.zero
     private var lastAcknowledgements: [TopicPartition: Instant] = [:]
     /// The longest time between two consecutive produce acknowledgements for the same partition.
     public private(set) var longestGap = Duration.zero
@@ -100,7 +98,6 @@ public final class ProduceConsumeHistory {
         if let last = lastAcknowledgements.updateValue(now, forKey: topicPartition) {
             longestGap = max(longestGap, now - last)
         }
-        lastAcknowledgement = now
         guard offset != .none, kinds[value.producer]?.guaranteesDurability == true, !isVolatile
         else { return }
         let slot = RecordLocation(topicPartition: topicPartition, offset: offset)
@@ -121,7 +118,6 @@ public final class ProduceConsumeHistory {
     /// Restarts the measurement of `longestGap`.
     public func resetLongestGap() {
         longestGap = .zero
-        lastAcknowledgement = .zero
         lastAcknowledgements = [:]
     }
 

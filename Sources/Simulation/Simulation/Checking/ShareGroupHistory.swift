@@ -22,12 +22,6 @@ public final class ShareGroupHistory {
         let member: Identifier
         let connection: UInt64
         let receivedAt: Instant
-
-        public init(member: Identifier, connection: UInt64, receivedAt: Instant) {
-            self.member = member
-            self.connection = connection
-            self.receivedAt = receivedAt
-        }
     }
 
     /// An acknowledgement type, with its wire protocol value.

@@ -37,9 +37,4 @@ public struct ConfigAlterationResult: Sendable {
     public let resource: ConfigResource
     /// The error, or nil if the change was applied or passed validation.
     public let error: ControllerError?
-
-    public init(resource: ConfigResource, error: ControllerError?) {
-        self.resource = resource
-        self.error = error
-    }
 }

@@ -36,15 +36,6 @@ public struct CreatedTopic: Sendable {
     public let replicationFactor: Int16
     /// The topic's effective configs, sorted by name (KIP-525).
     public let configs: [ResolvedSetting]
-
-    public init(
-        id: TopicID, partitions: Int32, replicationFactor: Int16, configs: [ResolvedSetting]
-    ) {
-        self.id = id
-        self.partitions = partitions
-        self.replicationFactor = replicationFactor
-        self.configs = configs
-    }
 }
 
 /// The result for one topic of a request.

@@ -12,13 +12,6 @@ struct GroupEventContext {
     private(set) var effects: [GroupEffect] = []
     private(set) var timers: [(due: Instant, subject: GroupTimer)] = []
 
-    init(now: Instant, time: Timestamp, settings: GroupSettings, random: PRNG) {
-        self.now = now
-        self.time = time
-        self.settings = settings
-        self.random = random
-    }
-
     mutating func reply(_ ticket: RequestTicket, _ reply: GroupReply) {
         effects.append(.reply(ticket, reply))
     }

@@ -29,9 +29,4 @@ public struct AppendedBatches: Equatable, Sendable {
 public struct SyncMark: Hashable, Sendable {
     public let end: Offset
     public let generation: UInt64
-
-    init(end: Offset, generation: UInt64) {
-        self.end = end
-        self.generation = generation
-    }
 }

@@ -185,13 +185,6 @@ private struct ConsoleRecordPrinter {
     let output: ToolOutput
     private(set) var count: Int64 = 0
 
-    init(format: ConsoleRecordFormat, limit: Int64?, skipsErrors: Bool, output: ToolOutput) {
-        self.format = format
-        self.limit = limit
-        self.skipsErrors = skipsErrors
-        self.output = output
-    }
-
     private var isDone: Bool { limit.map { count >= $0 } ?? false }
 
     /// Prints records until `--max-messages` is reached, no record arrives within `timeout`, or the user interrupts the

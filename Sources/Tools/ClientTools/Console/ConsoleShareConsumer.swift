@@ -84,17 +84,6 @@ private struct ShareRecordPrinter {
     let output: ToolOutput
     private(set) var count: Int64 = 0
 
-    init(
-        format: ConsoleRecordFormat, type: AcknowledgeType, limit: Int64, rejectsOnError: Bool,
-        output: ToolOutput
-    ) {
-        self.format = format
-        self.type = type
-        self.limit = limit
-        self.rejectsOnError = rejectsOnError
-        self.output = output
-    }
-
     /// Prints records until `--max-messages` is reached, no record arrives within `timeout`, or the user interrupts the
     /// tool. Returns an error message if a failure ended the loop.
     mutating func run(
