@@ -248,6 +248,8 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
     "Tests/Schemas": [
         executable("SchemaScenarios", uses: "Platform", "SchemaFormats", for: .buildTime),
         executable("SerdeScenarios", uses: "ConnectFormats", "MartletSchemas", for: .buildTime),
+        tests("RegistryClientTests"),
+        tests("RegistryCoreTests"),
         tests("RegistryTests", uses: "simulate"),
         tests("SchemaLimitTests", uses: "ConnectFormats"),
     ],
@@ -261,7 +263,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ConnectMirrorTests"),
     ],
     "Tests/Console": [
-        tests("WebConsoleTests")
+        tests("WebConsoleTests", uses: "TestSupport")
     ],
     "Tests/Tools": [
         tests("ToolsTests", uses: "TestSupport")

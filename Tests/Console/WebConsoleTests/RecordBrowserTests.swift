@@ -2,6 +2,7 @@ import Bytes
 import Model
 import Records
 import SchemaFormats
+import TestSupport
 import Testing
 import TextFormats
 
