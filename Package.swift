@@ -168,8 +168,10 @@ let sources: KeyValuePairs<String, [Target]> = [
     "Sources/Executables": [
         executable("martlet", uses: "Broker", "ChildSupervision", "Tools")
             .linking(withoutExportedSymbols()),
-        executable("simulate", uses: "MartletStreamsSimulation", "Platform", "RegistryCore")
-            .excluding("simulate.md").linking(nonAtomicReferenceCounting()),
+        executable(
+            "simulate", uses: "ConnectCore", "MartletStreamsSimulation", "Platform", "RegistryCore"
+        )
+        .excluding("simulate.md").linking(nonAtomicReferenceCounting()),
     ],
 ]
 
@@ -256,7 +258,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
     "Tests/Connect": [
         executable("ConnectScenarios", uses: "MartletConnect", for: .buildTime),
         tests("ConnectCaptureTests"),
-        tests("ConnectCoreTests", uses: "Simulation"),
+        tests("ConnectCoreTests", uses: "simulate"),
         tests("ConnectDatabaseTests"),
         tests("ConnectFilesTests"),
         tests("ConnectFormatsTests"),

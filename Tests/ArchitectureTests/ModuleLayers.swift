@@ -98,7 +98,10 @@ enum ModuleLayers {
             ]),
         "simulate": ModuleSet(
             layers: [.formats, .simulation],
-            modules: ["HTTP", "ClientModel", "ClientCore", "ClientRuntime", "RegistryCore"]),
+            modules: [
+                "HTTP", "ClientModel", "ClientCore", "ClientRuntime", "RegistryCore", "ConnectAPI",
+                "ConnectCore",
+            ]),
         "MartletStreamsSimulation": ModuleSet(layers: [.simulation]),
     ]
 
@@ -202,5 +205,6 @@ enum ModuleLayers {
     /// and the simulator runs on one thread.
     static let uncheckedSendableModules = unsafeModules.union([
         "Ports", "SimulatedIO", "Simulation", "MartletStreamsSimulation", "simulate/Registry",
+        "simulate/Connect", "simulate/Hosts",
     ])
 }

@@ -24,6 +24,13 @@ let scenarios:
             }
         ),
         (
+            "--connect", "run Connect workers with a source and a sink instead",
+            { seed in
+                let run = ConnectPipelineScenario(seed: seed)
+                return (run.violation, run.log)
+            }
+        ),
+        (
             "--registry", "run schema registry instances instead",
             { seed in
                 let run = UniqueIDScenario(seed: seed)

@@ -1,0 +1,179 @@
+internal import Bytes
+internal import ClientRuntime
+internal import ConnectAPI
+internal import ConnectCore
+internal import Model
+
+/// The simulator's driver of a `SinkTaskStateMachine`, with a task that buffers rows and stores them in `preCommit`.
+final class SimulatedSinkTask {
+    private static let commitTimeout = Duration.seconds(1)
+
+    private let control: SimulatedTaskControl
+    private let consumer: ClientDriver
+    private var stateMachine: SinkTaskStateMachine
+    private var rebalances: [RebalanceEvent] = []
+    /// The records that the task has accepted but not stored.
+    private var buffer: [SinkRecord] = []
+    private var deadLettersInFlight = 0
+    private var deadLetterFailure: ConnectError?
+
+    private var checker: DeliveryChecker { control.scenario.checker }
+
+    init(_ control: SimulatedTaskControl) {
+        self.control = control
+        stateMachine = SinkTaskStateMachine(
+            batchSize: 5, commitInterval: .milliseconds(700), now: control.now)
+        var (settings, group) = (ConsumerConfiguration(), GroupConfiguration(id: "connect-sink"))
+        (group.sessionTimeout, group.heartbeatInterval) = (
+            SimulatedConnectWorker.sessionTimeout, .milliseconds(500)
+        )
+        group.commitsAutomatically = false
+        (settings.group, settings.offsetReset, settings.isolationLevel) = (
+            group, .earliest, .readCommitted
+        )
+        consumer = ClientDriver(
+            control.worker.settings.client, consumer: settings, runtime: control.worker.runtime)
+        consumer.onRebalance = { [weak self] in self?.rebalances.append($0) }
+        consumer.setHasRebalanceListener(true)
+        do { try consumer.subscribe(.topics([ConnectPipelineScenario.rowsTopic.name])) } catch {
+            preconditionFailure("the scenario's subscription must be valid: \(error)")
+        }
+    }
+
+    /// Performs the next step. Each step takes a moment, so that faults can occur between any two steps.
+    func advance() {
+        perform(stateMachine.nextStep(control.stopSignals, now: control.now)) { [self] error in
+            stateMachine.stepEnded(error, now: control.now)
+            control.after(.milliseconds(1), advance)
+        }
+    }
+
+    private func perform(
+        _ step: SinkTaskStateMachine.Step, _ done: @escaping SimulatedTaskControl.StepCompletion
+    ) {
+        switch step {
+        case .beginIteration:
+            stateMachine.iterationBegan(
+                isPaused: control.isPaused, isCommitRequested: false, now: control.now)
+        case .poll(let timeout, let takesRecords):
+            return poll(for: timeout, takesRecords: takesRecords, done)
+        case .open, .setPaused: break
+        case .close(let partitions): buffer.removeAll { partitions.contains($0.origin) }
+        case .finishRebalance: consumer.rebalanceListenerFinished()
+        case .seek(let offsets):
+            for (partition, offset) in offsets.sorted(by: { $0.key < $1.key }) {
+                _ = consumer.seek(TopicPartition(partition), to: .offset(Offset(offset)))
+            }
+        case .convert(let records): stateMachine.converted(records.compactMap(convert))
+        case .put(let records):
+            if let error = control.injectedError(oneIn: 40) { return done(error) }
+            buffer += records
+        case .preCommit(let current): return done(preCommit(current))
+        case .flushDeadLetters:
+            let timeout = ConnectError(.retriable, "The dead-letter topic is unavailable.")
+            return control.wait(
+                atMost: Self.commitTimeout, until: { [self] in deadLettersInFlight == 0 },
+                then: { [self] in
+                    done(deadLetterFailure ?? (deadLettersInFlight == 0 ? nil : timeout))
+                })
+        case .commit(let offsets, let waitsForResponse):
+            var committed: [TopicPartition: CommittedOffset] = [:]
+            for (partition, offset) in offsets.sorted(by: { $0.key < $1.key }) {
+                checker.sinkCommits(offset, of: partition)
+                committed[TopicPartition(partition)] = CommittedOffset(Offset(offset))
+            }
+            consumer.commit(committed, within: Self.commitTimeout) { _ in
+                if waitsForResponse { done(nil) }
+            }
+            if waitsForResponse { return }
+        case .sleep(let delay): return control.sleep(for: delay, done)
+        case .warn(let event, let error):
+            control.scenario.record("\(control.id.job) \(event): \(error)")
+        case .finish(let error):
+            consumer.setHasRebalanceListener(false)
+            consumer.rebalanceListenerFinished()
+            consumer.leave {}
+            control.after(.seconds(1), consumer.close)
+            return control.worker.taskEnded(control.id, error)
+        }
+        done(nil)
+    }
+
+    private func poll(
+        for timeout: Duration, takesRecords: Bool,
+        _ done: @escaping SimulatedTaskControl.StepCompletion
+    ) {
+        var fetched = Result<[FetchedChunk], ClientError>.success([])
+        consumer.pollStarted()
+        control.wait(
+            atMost: timeout,
+            until: { [self] in
+                guard rebalances.isEmpty, !control.isStopRequested else { return true }
+                if takesRecords {
+                    fetched = Result { () throws(ClientError) in try consumer.take() }
+                }
+                return fetched.value?.isEmpty != true
+            },
+            then: { [self] in
+                consumer.pollEnded()
+                if !rebalances.isEmpty { stateMachine.rebalanced(rebalances.removeFirst()) }
+                do throws(ClientError) {
+                    for chunk in try fetched.get() { try append(chunk) }
+                } catch {
+                    return done(error.isRetriable ? nil : .stepFailure(error))
+                }
+                done(nil)
+            })
+    }
+
+    private func append(_ chunk: FetchedChunk) throws(ClientError) {
+        let partition = SinkPartition(chunk.partition)
+        var records: [ConsumerRecord] = []
+        try chunk.forEachRecord { record in
+            checker.sinkFetched(
+                SourceRow(key: record.key?.utf8 ?? ""), at: record.offset.rawValue, of: partition)
+            records.append(record)
+        }
+        _ = stateMachine.fetched(
+            records, of: partition, from: chunk.firstOffset.rawValue,
+            upTo: chunk.nextOffset.rawValue)
+    }
+
+    /// Returns nil for an invalid row, which is sent to the dead-letter topic instead.
+    private func convert(_ consumed: ConsumerRecord) -> SinkRecord? {
+        let row = SourceRow(key: consumed.key?.utf8 ?? "")
+        guard row.isInvalid else {
+            let record = ConnectRecord(
+                topic: "rows", value: SchemaAndValue(nil, .string(row.description)))
+            return SinkRecord(
+                record, origin: SinkPartition(consumed.partition), offset: consumed.offset.rawValue)
+        }
+        deadLettersInFlight += 1
+        control.worker.deadLetterLog.write([LogEntry(key: consumed.key ?? .empty, value: .empty)]) {
+            [self] error in
+            deadLettersInFlight -= 1
+            if error == nil {
+                checker.delivered(row)
+            } else {
+                deadLetterFailure = .stepFailure(error)
+            }
+        }
+        return nil
+    }
+
+    /// Stores the buffered records. Like the S3 sink, the task sometimes keeps the newest records in its buffer.
+    private func preCommit(_ current: SinkTaskStateMachine.Offsets) -> ConnectError? {
+        if control.scenario.injectsError(oneIn: 15) {
+            buffer = []
+            return ConnectError(.retriable, "The task has lost its buffered records.")
+        }
+        let storedCount = control.scenario.injectsError(oneIn: 2) ? buffer.count / 2 : buffer.count
+        for stored in buffer.prefix(storedCount) {
+            checker.delivered(SourceRow(key: stored.record.value.value.string ?? ""))
+        }
+        buffer.removeFirst(storedCount)
+        stateMachine.preCommitted(
+            current.merging(buffer.map { ($0.origin, $0.offset) }, uniquingKeysWith: min))
+        return nil
+    }
+}
