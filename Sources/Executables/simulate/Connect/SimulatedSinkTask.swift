@@ -3,6 +3,7 @@ internal import ClientRuntime
 internal import ConnectAPI
 internal import ConnectCore
 internal import Model
+internal import Simulation
 
 /// The simulator's driver of a `SinkTaskStateMachine`, with a task that buffers rows and stores them in `preCommit`.
 final class SimulatedSinkTask {
@@ -149,13 +150,18 @@ final class SimulatedSinkTask {
                 record, origin: SinkPartition(consumed.partition), offset: consumed.offset.rawValue)
         }
         deadLettersInFlight += 1
-        control.worker.deadLetterLog.write([LogEntry(key: consumed.key ?? .empty, value: .empty)]) {
-            [self] error in
-            deadLettersInFlight -= 1
-            if error == nil {
-                checker.delivered(row)
-            } else {
-                deadLetterFailure = .stepFailure(error)
+        // The delay stands for a slow dead-letter topic, and sometimes exceeds the commit timeout.
+        control.after(.milliseconds(control.scenario.cluster.randomInt(0...1_200))) { [self] in
+            control.worker.deadLetterLog.write([
+                LogEntry(key: consumed.key ?? .empty, value: .empty)
+            ]) {
+                [self] error in
+                deadLettersInFlight -= 1
+                if error == nil {
+                    checker.delivered(row)
+                } else {
+                    deadLetterFailure = .stepFailure(error)
+                }
             }
         }
         return nil
