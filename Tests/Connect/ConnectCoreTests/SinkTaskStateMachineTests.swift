@@ -95,8 +95,7 @@ private struct SinkScript: Sendable, CustomTestStringConvertible {
                     timestampType: .createTime,
                     leaderEpoch: .none, key: nil, value: nil, headers: [])
             }
-            _ = machine.fetched(
-                records, of: partition, from: offsets.lowerBound, upTo: offsets.upperBound)
+            machine.fetched(records, of: partition, from: offsets.lowerBound)
         }
     }
 

@@ -59,7 +59,6 @@ public struct SinkTaskStateMachine: Sendable {
         var consumed: Int64
         /// The offset from which records must be consumed again if the task loses its buffered records.
         var safe: Int64
-
     }
 
     private static let pollInterval = Duration.milliseconds(500)

@@ -79,7 +79,7 @@ package final class ConnectPipelineScenario: @unchecked Sendable {
         let host = cluster.makeClient()
         host.runtime.loop.post { [self] in
             for topic in [Self.rowsTopic, Self.deadLetterTopic] {
-                let reader = TopicLog(
+                let reader = CompactedTopic(
                     topic, client: host.configuration, runtime: host.runtime, log: .discarding)
                 reader.start(
                     receive: { [checker] entry, _ in

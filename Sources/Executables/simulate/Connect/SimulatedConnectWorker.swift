@@ -22,8 +22,8 @@ final class SimulatedConnectWorker: ConnectorAndTaskRunner, @unchecked Sendable 
     let process: SimulatedProcess
     let runtime: ClientRuntime
     let settings: HerderConfiguration.Cluster
-    let offsetLog: TopicLog
-    let deadLetterLog: TopicLog
+    let offsetLog: CompactedTopic
+    let deadLetterLog: CompactedTopic
     private(set) var offsets = OffsetTable()
     private(set) var sessionEndsAt = Instant.distantFuture
     /// True if the last call of `changeConfig` has succeeded.
@@ -47,9 +47,9 @@ final class SimulatedConnectWorker: ConnectorAndTaskRunner, @unchecked Sendable 
         self.settings = settings
         var offsetsTopic = Self.offsetsTopic
         offsetsTopic.isReadLazily = true
-        offsetLog = TopicLog(
+        offsetLog = CompactedTopic(
             offsetsTopic, client: settings.client, runtime: runtime, log: .discarding)
-        deadLetterLog = TopicLog(
+        deadLetterLog = CompactedTopic(
             ConnectPipelineScenario.deadLetterTopic, client: settings.client, runtime: runtime,
             log: .discarding)
         runtime.loop.post { [self] in

@@ -10,7 +10,7 @@ final class SimulatedSinkTask {
     private static let commitTimeout = Duration.seconds(1)
 
     private let control: SimulatedTaskControl
-    private let consumer: ClientDriver
+    private let consumer: LoopConsumer
     private var stateMachine: SinkTaskStateMachine
     private var rebalances: [RebalanceEvent] = []
     /// The records that the task has accepted but not stored.
@@ -32,10 +32,14 @@ final class SimulatedSinkTask {
         (settings.group, settings.offsetReset, settings.isolationLevel) = (
             group, .earliest, .readCommitted
         )
-        consumer = ClientDriver(
-            control.worker.settings.client, consumer: settings, runtime: control.worker.runtime)
-        consumer.onRebalance = { [weak self] in self?.rebalances.append($0) }
-        consumer.setHasRebalanceListener(true)
+        consumer = LoopConsumer(
+            control.worker.settings.client, consumer: settings, runtime: control.worker.runtime
+        ) { control.scenario.record("\(control.id.job) \($0)") }
+        consumer.onRebalance = { [weak self] in
+            self?.rebalances.append($0)
+            self?.consumer.endPoll()
+        }
+        consumer.setWaitsForRebalanceListener(true)
         do { try consumer.subscribe(.topics([ConnectPipelineScenario.rowsTopic.name])) } catch {
             preconditionFailure("the scenario's subscription must be valid: \(error)")
         }
@@ -60,10 +64,10 @@ final class SimulatedSinkTask {
             return poll(for: timeout, takesRecords: takesRecords, done)
         case .open, .setPaused: break
         case .close(let partitions): buffer.removeAll { partitions.contains($0.origin) }
-        case .finishRebalance: consumer.rebalanceListenerFinished()
+        case .finishRebalance: consumer.finishRebalanceEvent()
         case .seek(let offsets):
             for (partition, offset) in offsets.sorted(by: { $0.key < $1.key }) {
-                _ = consumer.seek(TopicPartition(partition), to: .offset(Offset(offset)))
+                consumer.seek(TopicPartition(partition), to: .offset(Offset(offset)))
             }
         case .convert(let records): stateMachine.converted(records.compactMap(convert))
         case .put(let records):
@@ -91,10 +95,8 @@ final class SimulatedSinkTask {
         case .warn(let event, let error):
             control.scenario.record("\(control.id.job) \(event): \(error)")
         case .finish(let error):
-            consumer.setHasRebalanceListener(false)
-            consumer.rebalanceListenerFinished()
-            consumer.leave {}
-            control.after(.seconds(1), consumer.close)
+            consumer.setWaitsForRebalanceListener(false)
+            consumer.close(within: .seconds(1)) {}
             return control.worker.taskEnded(control.id, error)
         }
         done(nil)
@@ -104,27 +106,18 @@ final class SimulatedSinkTask {
         for timeout: Duration, takesRecords: Bool,
         _ done: @escaping SimulatedTaskControl.StepCompletion
     ) {
-        var fetched = Result<[FetchedChunk], ClientError>.success([])
-        consumer.pollStarted()
-        control.wait(
-            atMost: timeout,
-            until: { [self] in
-                guard rebalances.isEmpty, !control.isStopRequested else { return true }
-                if takesRecords {
-                    fetched = Result { () throws(ClientError) in try consumer.take() }
-                }
-                return fetched.value?.isEmpty != true
-            },
-            then: { [self] in
-                consumer.pollEnded()
-                if !rebalances.isEmpty { stateMachine.rebalanced(rebalances.removeFirst()) }
-                do throws(ClientError) {
-                    for chunk in try fetched.get() { try append(chunk) }
-                } catch {
-                    return done(error.isRetriable ? nil : .stepFailure(error))
-                }
-                done(nil)
-            })
+        guard rebalances.isEmpty else {
+            stateMachine.rebalanced(rebalances.removeFirst())
+            return done(nil)
+        }
+        consumer.poll(atMost: takesRecords ? .max : 0, timeout: timeout) { [self] fetched in
+            do throws(ClientError) {
+                for chunk in try fetched.get() { try append(chunk) }
+            } catch {
+                return done(error.isRetriable ? nil : .stepFailure(error))
+            }
+            done(nil)
+        }
     }
 
     private func append(_ chunk: FetchedChunk) throws(ClientError) {
@@ -135,9 +128,7 @@ final class SimulatedSinkTask {
                 SourceRow(key: record.key?.utf8 ?? ""), at: record.offset.rawValue, of: partition)
             records.append(record)
         }
-        _ = stateMachine.fetched(
-            records, of: partition, from: chunk.firstOffset.rawValue,
-            upTo: chunk.nextOffset.rawValue)
+        stateMachine.fetched(records, of: partition, from: chunk.firstOffset.rawValue)
     }
 
     /// Returns nil for an invalid row, which is sent to the dead-letter topic instead.

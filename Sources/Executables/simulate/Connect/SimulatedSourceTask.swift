@@ -10,7 +10,7 @@ final class SimulatedSourceTask {
     private typealias Offsets = SourceTaskStateMachine.Offsets
 
     private let control: SimulatedTaskControl
-    private let producer: ClientDriver
+    private let producer: LoopProducer
     private var stateMachine: SourceTaskStateMachine
     private var submitted = SubmittedBatches()
     private var unacknowledgedRows: [UInt64: SourceRow] = [:]
@@ -32,7 +32,7 @@ final class SimulatedSourceTask {
             worker.settings.transactionalID(of: control.id.job)
         }
         (settings.linger, settings.transactionTimeout) = (.milliseconds(50), .seconds(10))
-        producer = ClientDriver(worker.settings.client, producer: settings, runtime: worker.runtime)
+        producer = LoopProducer(worker.settings.client, producer: settings, runtime: worker.runtime)
         producer.onDelivery = { [weak self] in self?.delivered($0) }
     }
 
@@ -187,9 +187,7 @@ final class SimulatedSourceTask {
         let tokens = submitted.nextToken...
         submitted.submit(recordCount: records.count, offsets: offsets)
         for (token, record) in zip(tokens, records) where producerFailure == nil {
-            do { _ = try producer.send(record, token: token) } catch {
-                producerFailure = .stepFailure(error)
-            }
+            producer.send(record, token: token)
         }
     }
 
