@@ -7,7 +7,6 @@ import pathlib
 from cluster_state import read_partition
 from console_data import commit, committed, produce
 from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster, MixedNode, wait_until
-from test_memory_limit import memory_limit_prefix
 from test_set_aside import STORE, entries, exported, make_stray_log
 
 VALUES = [b"%d:" % number for number in range(5)]
@@ -93,7 +92,7 @@ class RetainedData(RollbackTest):
 
 class RegistrationFeatures(RollbackTest):
     def test_kafka_accepts_registrations_with_a_memory_limit_and_the_mark_of_an_unclean_restart(self):
-        prefix = memory_limit_prefix(self)
+        prefix = self.create_cgroup(128 << 20)
         self.cluster = cluster = self.own(MixedCluster(brokers=2, controllers=1))
         limited, kafka_broker, controller = cluster.nodes.values()
         limited.prefix = prefix
@@ -117,3 +116,16 @@ class RegistrationFeatures(RollbackTest):
         self.fill("payments")
         self.assertEqual((self.values("orders"), self.values("payments")), (VALUES, VALUES))
         cluster.assert_kafka_read_all_records()
+
+    def create_cgroup(self, limit):
+        """Creates a cgroup with a memory limit in bytes, and returns the command prefix that enters the cgroup."""
+        is_v1 = os.path.isdir("/sys/fs/cgroup/memory")
+        group = pathlib.Path("/sys/fs/cgroup", "memory" if is_v1 else "", f"martlet-interop-{os.getpid()}")
+        try:
+            group.mkdir()
+            self.addCleanup(group.rmdir)
+            self.addCleanup(wait_until, "an empty cgroup", lambda: not (group / "cgroup.procs").read_text())
+            (group / ("memory.limit_in_bytes" if is_v1 else "memory.max")).write_text(str(limit))
+        except OSError as error:
+            self.skipTest(f"This test needs root and the cgroup memory controller: {error}")
+        return ["sh", "-c", f'echo $$ > {group}/cgroup.procs && exec "$@"', "sh"]
