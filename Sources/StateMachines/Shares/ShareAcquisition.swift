@@ -68,6 +68,8 @@ public struct ShareAcquisition: Sendable {
     /// The end of the first delivery that contained the acquired records, if they are suspected poison records, whose
     /// delivery failed repeatedly. Such records are never acquired together with other records.
     private var suspectsEnd: Offset?
+    /// The smallest quota of the suspected poison records that this fetch has reached.
+    private var suspectsMax = Int64.max
     private var isClosed = false
 
     init(_ params: ShareAcquireParams, from position: Offset, until deadline: Instant) {
@@ -95,9 +97,10 @@ public struct ShareAcquisition: Sendable {
     mutating func endBatch() { if let suspectsEnd, position >= suspectsEnd { close() } }
 
     /// Returns how many more suspected poison records (records whose delivery failed repeatedly) this fetch may
-    /// acquire.
-    func capacityForSuspects(atMost quota: Int64) -> Int64 {
-        count == 0 || hasSuspects ? max(quota - count, 0) : 0
+    /// acquire. The quota stays in force for later records, even if those records have failed less often.
+    mutating func capacityForSuspects(atMost quota: Int64) -> Int64 {
+        suspectsMax = min(suspectsMax, quota)
+        return count == 0 || hasSuspects ? max(suspectsMax - count, 0) : 0
     }
 
     mutating func add(_ range: Range<Offset>, _ deliveryCount: Int16, suspectsEnd: Offset? = nil) {

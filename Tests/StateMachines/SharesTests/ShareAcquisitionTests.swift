@@ -148,6 +148,16 @@ struct ShareAcquisitionTests {
         #expect(fixture.fetch("a") == ["0-3×5"])
     }
 
+    @Test func `a throttled redelivery is not filled up with records that have failed less often`()
+    {
+        let fixture = SharePartitionFixture(log: [32]) { $0.deliveryCountLimit = 10 }
+        let fetches = (1...10).flatMap { _ in
+            defer { fixture.advanceTime(.seconds(30)) }
+            return fixture.fetch("a")
+        }
+        #expect(fetches.dropFirst(4) == ["0-31×5", "0-15×6", "0-7×7", "0-3×8", "0-1×9", "0-0×10"])
+    }
+
     @Test func `a share partition forgets the first deliveries of finished records`() {
         let fixture = SharePartitionFixture(log: [2, 4, 6])
         for first in [0, 2, 4] as [Int64] {
