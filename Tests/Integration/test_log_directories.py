@@ -243,6 +243,25 @@ class Moves(Directories):
         load.stop()
         check(self.cluster.bootstrap, [load])
 
+    def test_a_throttled_log_directory_move_completes_when_the_throttle_is_removed(self):
+        self.begin(1, ["a", "b"])
+        self.cluster.create_topic("orders", 1, 1)
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap})
+        producer.produce("orders", os.urandom(100_000))
+        self.assertEqual(producer.flush(30), 0)
+        rate = "replica.alter.log.dirs.io.max.bytes.per.second"
+        configs = ("configs", "--bootstrap-server", self.cluster.bootstrap, "--broker", "1")
+        run(*configs, "--alter", "--add-config", f"{rate}=1")
+        self.wait_until("the throttle applies", lambda: f"{rate}=1" in run(*configs, "--describe").stdout)
+        origin = self.places("orders")[0][False]
+        target = "b" if origin == "a" else "a"
+        self.assertEqual(self.alter(os.path.join(self.node.directory, target), "orders", 0), {0: 0})
+        copy = f"{self.node.directory}/{target}/orders-0.*-future/*.log"
+        self.wait_until("the first chunk is copied", lambda: any(map(os.path.getsize, glob.glob(copy))))
+        self.assertEqual(self.places("orders")[0], {False: origin, True: target})
+        run(*configs, "--alter", "--delete-config", rate)
+        self.wait_until("the replica has moved", lambda: self.places("orders")[0] == {False: target}, 60)
+
     def test_log_directory_move_resumes_after_the_broker_is_killed(self):
         self.begin(1, ["a", "b"], replica_alter_log_dirs_io_max_bytes_per_second=2_000_000)
         self.cluster.create_topic("orders", 1, 1, segment_bytes=1 << 20, max_message_bytes=2_000_000)

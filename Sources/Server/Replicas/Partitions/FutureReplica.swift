@@ -140,17 +140,23 @@ package final class FutureReplica {
             withTargetLog { () throws(LogError) in
                 _ = try log.append(replicated: bytes, now: loop.wallTime)
                 waitsForRepair = false
-                scheduleStep(after: throttleDelay(for: bytes.count))
+                throttle(bytes.count, copiedAt: loop.now)
             }
         }
     }
 
-    /// Returns the delay after a chunk of `count` bytes that enforces `replica.alter.log.dirs.io.max.bytes.per.second`.
-    private func throttleDelay(for count: Int) -> Duration {
+    /// Delays the next step after a chunk of `count` bytes to enforce `replica.alter.log.dirs.io.max.bytes.per.second`.
+    /// A long wait reads the rate again every second, so that raising or removing the throttle ends the wait.
+    private func throttle(_ count: Int, copiedAt start: Instant) {
+        guard state == .copying else { return }
         let rate = partition.context.brokerSettings.int(
             "replica.alter.log.dirs.io.max.bytes.per.second")
-        guard rate < .max, rate > 0 else { return .zero }
-        return .nanoseconds(Int64(Double(count) / Double(rate) * 1e9))
+        guard rate < .max, rate > 0 else { return scheduleStep(after: .zero) }
+        let remaining = Duration.seconds(Double(count) / Double(rate)) - (loop.now - start)
+        guard remaining > .seconds(1) else { return scheduleStep(after: remaining) }
+        loop.scheduleTimer(at: loop.now + .seconds(1)) { [weak self] in
+            self?.throttle(count, copiedAt: start)
+        }
     }
 
     private func scheduleStep(after delay: Duration) {
@@ -202,7 +208,8 @@ package final class FutureReplica {
             throw .corruptBatch(error)
         }
         _ = try log.append(replicated: bytes[0..<size], now: loop.wallTime)
-        scheduleStep(after: size > 0 ? throttleDelay(for: size) : Self.retryBackoff)
+        guard size > 0 else { return scheduleStep(after: Self.retryBackoff) }
+        throttle(size, copiedAt: loop.now)
     }
 
     // MARK: Swapping the logs
