@@ -78,9 +78,10 @@ extension Controller {
         return CreatedTopic(
             id: id, partitions: Int32(replicas.count),
             replicationFactor: Int16(clamping: replicas.first?.count ?? 0),
-            configs: SettingTables.topic.filter { !$0.isInternal }.compactMap {
-                TopicConfiguration.resolve($0.name, overrides: configs, broker: broker)
-            })
+            configs: SettingTables.topic.filter { !$0.isInternal || configs[$0.name] != nil }
+                .compactMap {
+                    TopicConfiguration.resolve($0.name, overrides: configs, broker: broker)
+                })
     }
 
     static let tooManyPartitions = ControllerError(

@@ -32,6 +32,19 @@ struct TopicTests {
         #expect(cluster.violations == [])
     }
 
+    @Test func `CreateTopics returns an internal config only if the request sets it`() throws {
+        var cluster = ControllerFixture()
+        try cluster.start([1])
+        let name = "internal.segment.bytes"
+        let topics = [NewTopic(name: "a", configs: [(name, "1000")]), NewTopic(name: "b")]
+        let results = cluster.applyResult(
+            cluster.controller.createTopics(topics, validateOnly: false))
+        let values = try results.map {
+            try $0.outcome.get().configs.filter { $0.setting.name == name }.map(\.value)
+        }
+        #expect(values == [["1000"], []])
+    }
+
     @Test func `an invalid topic is rejected without affecting the other topics in the request`()
         throws
     {
@@ -293,6 +306,18 @@ struct PlacementTests {
             let replicas = placer.place(replicationFactor: 5)
             #expect(Set(replicas).count == 5)
         }
+    }
+
+    @Test
+    func
+        `replica placement uses a broker that has completed its controlled shutdown as a follower`()
+    {
+        var random = PRNG(seed: 1)
+        var placer = ReplicaPlacer(
+            brokers([nil, nil, nil], fenced: [2], leaving: [2]), random: &random)
+        #expect(placer.validationError(replicationFactor: 3) == nil)
+        #expect(placer.place(replicationFactor: 3).last == 2)
+        #expect(!placer.place(replicationFactor: 2).contains(2))
     }
 
     @Test

@@ -27,10 +27,13 @@ struct ReplicaPlacer {
 
     /// Creates a placer that starts at a random rack and broker.
     ///
-    /// - Parameter brokers: The registered brokers that are not drained. Those in controlled shutdown or with all
-    ///   directories cordoned are skipped.
+    /// - Parameter brokers: The registered brokers that are not drained. The placer skips a broker while its
+    ///   controlled shutdown is in progress, or if all its directories are cordoned. A broker that has completed its
+    ///   shutdown counts like any other fenced broker, as in Kafka, so that topics can be created during a restart.
     init(_ brokers: [BrokerRegistration], random: inout PRNG) {
-        let used = brokers.filter { !$0.isInControlledShutdown && !$0.isFullyCordoned }
+        let used = brokers.filter {
+            ($0.isFenced || !$0.isInControlledShutdown) && !$0.isFullyCordoned
+        }
         usable = used.count
         unfencedCount = used.filter { !$0.isFenced }.count
         // Brokers without a rack are treated as one rack.
