@@ -1,3 +1,4 @@
+import Configuration
 import Model
 import Testing
 
@@ -359,6 +360,12 @@ struct ConsumerGroupTests {
         fixture.sendHeartbeat(&one) { $0.epoch = 4 }
         #expect(one.error == .groupIdNotFound)
         #expect(!fixture.shard.exists("g"))
+    }
+
+    @Test func `group.consumer.assignors accepts the class names of Kafka's built-in assignors`() {
+        let list = "org.apache.kafka.coordinator.group.assignor.RangeAssignor,uniform"
+        let settings = GroupSettings(BrokerSettings(fromFile: ["group.consumer.assignors": list]))
+        #expect(settings.consumer.assignors == ["range", "uniform"])
     }
 
     @Test func `a consumer group validates the member ID and epoch of an offset commit`() throws {

@@ -73,7 +73,12 @@ public struct ConsumerGroupSettings: Equatable, Sendable, GroupTimingSettings {
         offloadThreshold = settings.int("group.consumer.assignor.offload.min.size")
         regexRefreshInterval = settings.duration("group.consumer.regex.refresh.interval.ms")
         maxSize = settings.int("group.consumer.max.size")
-        assignors = settings.list("group.consumer.assignors")
+        // Kafka also accepts the class names of its built-in assignors.
+        let classes = [
+            "org.apache.kafka.coordinator.group.assignor.UniformAssignor": "uniform",
+            "org.apache.kafka.coordinator.group.assignor.RangeAssignor": "range",
+        ]
+        assignors = settings.list("group.consumer.assignors").map { classes[$0] ?? $0 }
         let policy = settings.text("group.consumer.migration.policy")?.lowercased()
         migration = policy.flatMap(MigrationPolicy.init) ?? .bidirectional
         isEnabled = settings.list("group.coordinator.rebalance.protocols").contains("consumer")
