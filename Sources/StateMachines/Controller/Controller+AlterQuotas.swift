@@ -81,7 +81,8 @@ extension Controller {
             !InternetAddress.isNumericAddress(name.text),
             alteration.limits.contains(where: { $0.value != nil })
         {
-            throw ControllerError(.invalidRequest, "\(name) is not a numeric IP address.")
+            throw ControllerError(
+                .invalidRequest, "\(name) is not a valid IP address. Host names are not resolved.")
         }
         for (key, value) in alteration.limits { try check(key, value, ofAddress: isAddress) }
         guard Set(alteration.limits.map(\.key)).count == alteration.limits.count else {

@@ -49,6 +49,9 @@ extension Controller {
         let isSameProcess = known?.incarnationID == request.incarnationID
         if let known { try checkReplaceable(known, by: request, now: now) }
         try checkDirectories(request)
+        guard request.features.contains(where: { $0.name == FeatureName.metadataVersion }) else {
+            throw ControllerError(.invalidRegistration, "The registration lacks metadata.version")
+        }
         try checkFeatures(request.features, of: "broker \(request.broker.rawValue)")
 
         var draft = draft

@@ -80,7 +80,7 @@ struct ConfigAlterationTests {
         #expect(result.response.first?.error?.code == .invalidRequest)
         #expect(
             result.response.first?.error?.message
-                == "Cannot update these configs dynamically: ssl.keystore.location. "
+                == "Cannot update these configs dynamically: [ssl.keystore.location]. "
                 + "It must be set for one broker, not for all.")
     }
 

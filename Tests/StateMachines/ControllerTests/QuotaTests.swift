@@ -67,6 +67,15 @@ struct QuotaTests {
         #expect(!cluster.image.hasQuotas)
     }
 
+    @Test func `a quota for a host name is rejected with the words that Kafka uses`() {
+        var cluster = ControllerFixture()
+        let host = QuotaAlteration(
+            [.init(type: "ip", name: "host.example")], [("connection_creation_rate", 1)])
+        let errors = cluster.applyResult(
+            cluster.controller.alterQuotas([host], validateOnly: false))
+        #expect(errors[0]?.message?.hasPrefix("host.example is not a valid IP") == true)
+    }
+
     @Test func `a duplicated quota entity is rejected while the other entities are applied`() {
         var cluster = ControllerFixture()
         let twice = QuotaAlteration([ann], [("producer_byte_rate", 1)])

@@ -32,7 +32,7 @@ struct RegistrationTests {
             (.invalidRegistration, { $0.directories = [.migrating] }),
             (.invalidRegistration, { $0.directories = [ControllerFixture.directory(2)] }),
             (.unsupportedVersion, { $0.features = [FeatureRange("metadata.version", 7...29)] }),
-            (.unsupportedVersion, { $0.features = [] }),
+            (.invalidRegistration, { $0.features = [] }),
         ]
         for (code, spoil) in cases {
             var request = cluster.request(1)

@@ -41,7 +41,7 @@ extension ConfigError {
     ///
     /// - Parameter allowed: how the setting can be changed, as a phrase that follows "must be".
     public init(cannotUpdate name: String, allowed: String) {
-        let message = "Cannot update these configs dynamically: \(name). It must be \(allowed)."
+        let message = "Cannot update these configs dynamically: [\(name)]. It must be \(allowed)."
         self.init(name, message, allowed: allowed)
     }
 

@@ -18,7 +18,8 @@ enum BrokerRegistrationHandler {
     ) {
         guard let registration = parseRegistration(request) else {
             var response = BrokerRegistrationResponse()
-            response.errorCode = .invalidRequest
+            response.errorCode =
+                request.isMigratingZkBroker ? .brokerIdNotRegistered : .invalidRequest
             completion(response)
             return
         }

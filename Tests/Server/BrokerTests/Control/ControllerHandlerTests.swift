@@ -97,6 +97,17 @@ struct ControllerHandlerTests {
         #expect(other.errorCode == .invalidRequest)
     }
 
+    @Test func `BrokerRegistration rejects a ZooKeeper broker with BROKER_ID_NOT_REGISTERED`()
+        throws
+    {
+        var request = BrokerRegistrationRequest()
+        request.isMigratingZkBroker = true
+        let response: BrokerRegistrationResponse = try awaitResponse {
+            BrokerRegistrationHandler.handle(request, version: 4, driver, completion: $0)
+        }
+        #expect(response.errorCode == .brokerIdNotRegistered)
+    }
+
     @Test func `DeleteTopics accepts a name or an ID and rejects an entry with both`() throws {
         let id = try #require(driver.image.topicID(named: "t"))
         var both = DeleteTopicsRequest.DeleteTopicState()
