@@ -319,7 +319,8 @@ class DuplicateControllers(unittest.TestCase):
                 node.properties.pop("advertised.listeners", None)
                 node.write_config(process_roles="controller", listeners=listener)
             cluster.start(timeout=60)
-            original = next(node for node in cluster.nodes.values() if "controllerActive" not in log_of(node))
+            active = poll_until("an active controller", cluster.controller)
+            original = next(node for node in cluster.nodes.values() if node.number != active)
             settings = {
                 "log.dirs": os.path.join(cluster.directory, "duplicate"),
                 "listeners": f"CONTROLLER://127.0.0.1:{cluster.controller_port(7)}",
