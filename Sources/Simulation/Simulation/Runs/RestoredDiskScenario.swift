@@ -27,6 +27,8 @@ final class RestoredDiskScenario {
         plan.hasDynamicQuorum = seed % 5 < 2
         plan.hasControllerListenerLoop = true
         plan.directoryCount = seed % 7 == 0 ? 2 : 1
+        // An idle producer would otherwise create a deleted topic again, and the undeletion would find its name taken.
+        plan.settings.append("auto.create.topics.enable=false")
         cluster = SimulatedCluster(seed: seed, plan)
         workload = Workload(on: cluster)
         cluster.beginRun(recordsTimeline: recordsTimeline)
