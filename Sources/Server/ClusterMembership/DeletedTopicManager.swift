@@ -183,8 +183,8 @@ final class DeletedTopicManager {
         }
     }
 
-    /// Returns this broker's report about a topic. Returns nil if the broker had no replica of the topic, or if some of
-    /// its replicas are not yet prepared for the attempt in progress.
+    /// Returns this broker's report about a topic. Returns nil if the broker had no replica of the topic, if the end
+    /// of a log is unknown, or if some of its replicas are not yet prepared for the attempt in progress.
     private func copies(
         of topic: DeletedTopic, _ prepared: [PartitionKey: PreparedLog]
     ) -> DeletedTopicReport.TopicCopies? {
@@ -196,6 +196,11 @@ final class DeletedTopicManager {
         for index in topic.partitions(on: node.configuration.nodeID) {
             let key = PartitionKey(topic.id, index)
             let retained = storage.deletedLog(key)?.log
+            // A power failure may have lost the log's offsets. The next attempt recovers the offsets from the log, so
+            // the controller must not conclude before that attempt that the copy is unavailable.
+            if copies.attempt == 0, let retained, retained.hasFiles, retained.state == nil {
+                return nil
+            }
             var copy = Copy(
                 index: index, endOffset: endOffset(of: retained),
                 highWatermark: retained?.highWatermark.rawValue ?? 0)
