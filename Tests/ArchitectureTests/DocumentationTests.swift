@@ -37,6 +37,15 @@ struct DocumentationTests {
         }
     }
 
+    @Test func `the index of the decision records links to every record`() throws {
+        let index = try #require(tree.files.first { $0.path == "docs/decisions/README.md" })
+        let linked = Set(index.lines.flatMap(links).map { resolved($0, from: index) })
+        let unlisted = tree.files.map(\.path).filter {
+            $0.hasPrefix("docs/decisions/0") && !linked.contains($0)
+        }
+        #expect(unlisted == [], "add these records to docs/decisions/README.md")
+    }
+
     @Test func `the feature table lists each feature once, with its status and its tests`() throws {
         var ids: Set<String> = []
         for row in try featurePageRows() where isFeatureID(row[0]) {
