@@ -74,4 +74,4 @@ def _drive(connections, requests, count):
         for connection, request in zip(used, requests):
             connection.send(request.frame)
         for connection, request in zip(used, requests):
-            request.check(connection.answer())
+            request.check(connection.expect_response())

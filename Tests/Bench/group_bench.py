@@ -21,7 +21,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
 
 from cluster import Cluster, run  # noqa: E402
-from frames import Connection, Reader, compact, find_coordinator, varint  # noqa: E402
+from frames import CLIENT_ID, Connection, find_coordinator  # noqa: E402
+from raw_client import codec, compact_string, request_header, sized  # noqa: E402
 from report import Report  # noqa: E402
 from usage import cpu  # noqa: E402
 
@@ -30,11 +31,20 @@ MEMBERS = 10
 LOADING, NOT_COORDINATOR = 14, 16
 HUGE_MEMBERS = 1_000
 HUGE_PARTITIONS = 10_000
+HEARTBEAT_HEADER = request_header(68, 1, flexible=True, client_id=CLIENT_ID)
 PARTS = ("newcomers", "heartbeats", "stall")
 
 
+def read_string(reader):
+    return codec.decode_one(None, "string", 1, True, reader)
+
+
 class Member:
-    """A simulated consumer that revokes and accepts partitions as soon as the coordinator requests it."""
+    """A simulated consumer that revokes and accepts partitions as soon as the coordinator requests it.
+
+    The member encodes and decodes ConsumerGroupHeartbeat v1 field by field, because the time that the schema-driven
+    codec takes would distort the measured response times.
+    """
 
     def __init__(self, group, topic):
         self.group, self.topic = group, topic
@@ -47,46 +57,45 @@ class Member:
     def count(self):
         return sum(map(len, self.owned.values()))
 
-    def request(self, number):
+    def request(self):
         first = self.epoch == 0
-        body = struct.pack(">hhih", 68, 1, number, 5) + b"bench\0"
-        body += compact(self.group) + compact(self.id) + struct.pack(">i", self.epoch)
-        body += compact(None) + compact(None) + struct.pack(">i", 60_000 if first else -1)
-        body += varint(2) + compact(self.topic) if first else b"\0"
-        body += compact(None) + compact(None)
+        body = HEARTBEAT_HEADER
+        body += compact_string(self.group) + compact_string(self.id) + struct.pack(">i", self.epoch)
+        body += compact_string(None) + compact_string(None) + struct.pack(">i", 60_000 if first else -1)
+        body += codec.varint(2) + compact_string(self.topic) if first else b"\0"
+        body += compact_string(None) + compact_string(None)
         if first or self.has_update:
             owned = {} if first else self.owned
-            body += varint(len(owned) + 1)
+            body += codec.varint(len(owned) + 1)
             for topic, partitions in owned.items():
-                body += topic + varint(len(partitions) + 1)
+                body += topic + codec.varint(len(partitions) + 1)
                 body += struct.pack(f">{len(partitions)}i", *partitions) + b"\0"
         else:
             body += b"\0"
         self.has_update = False
         body += b"\0"
-        return struct.pack(">i", len(body)) + body
+        return sized(body)
 
     def on_response(self, reader):
-        reader.take(">i")
-        error = reader.take(">h")
-        message = reader.text()
+        reader.number(">i")
+        error = reader.number(">h")
+        message = read_string(reader)
         if error in (LOADING, NOT_COORDINATOR):
             # The next heartbeat retries and reports the owned partitions again.
             self.has_update = True
             return
         assert error == 0, f"{self.group}: error {error}: {message}"
-        reader.text()
-        epoch = reader.take(">i")
+        read_string(reader)
+        epoch = reader.number(">i")
         self.has_update = self.has_update or epoch != self.epoch
         self.epoch = epoch
-        reader.take(">i")
-        if reader.take("b") < 0:
+        reader.number(">i")
+        if reader.number("b") < 0:
             return
         owned = {}
-        for _ in range(reader.count()):
-            topic = reader.data[reader.at : reader.at + 16]
-            reader.at += 16
-            owned[topic] = [reader.take(">i") for _ in range(reader.count())]
+        for _ in range(reader.varint() - 1):
+            topic = reader.take(16)
+            owned[topic] = [reader.number(">i") for _ in range(reader.varint() - 1)]
             reader.varint()
         if owned != self.owned:
             self.owned, self.has_update = owned, True
@@ -101,7 +110,7 @@ class PipelinedConnection(Connection):
         for start in range(0, len(members), window):
             part = members[start : start + window]
             began = time.monotonic()
-            self.send(b"".join(m.request(n) for n, m in enumerate(part)))
+            self.send(b"".join(member.request() for member in part))
             for member in part:
                 member.on_response(self.answer())
             longest = max(longest, time.monotonic() - began)
@@ -109,8 +118,8 @@ class PipelinedConnection(Connection):
 
     def answer(self):
         """Returns a reader positioned after the header of the next response."""
-        reader = Reader(super().answer())
-        reader.take(">i")
+        reader = codec.Reader(self.expect_response())
+        reader.number(">i")
         reader.varint()
         return reader
 
@@ -218,7 +227,7 @@ def stall(node, table):
             calm.append(max(other.beat([neighbour]) for _ in range(200)))
             new = Member(group, "huge")
             members.append(new)
-            line.send(new.request(0))
+            line.send(new.request())
             end = time.monotonic() + 0.5
             worst = 0
             while time.monotonic() < end:

@@ -132,7 +132,7 @@ def _by_ready_batches(load, servers, topic):
             if turn < count:
                 connection.send(request.frame)
             if turn > in_flight:
-                request.check(connection.answer())
+                request.check(connection.expect_response())
         connection.close()
 
     began = time.monotonic()

@@ -8,15 +8,11 @@ import collections
 import json
 import os
 import subprocess
-import sys
 import time
 
 from cluster import Cluster, run
+from raw_client import RawClient
 from swift_client import program
-
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Conformance"))
-
-from wire import Connection  # noqa: E402
 
 BROKERS, NEW_BROKERS, TOPICS, PARTITIONS_PER_TOPIC = 100, 10, 100, 1000
 LIMIT = 300
@@ -27,7 +23,7 @@ class Brokers:
 
     def __init__(self, cluster, address):
         self.cluster = cluster
-        self.connection = Connection(address)
+        self.connection = RawClient(address)
         self.epochs = {}
         described = run("features", "--bootstrap-controller", address, "describe", "--json")
         # Without Martlet's own features, the brokers get the longer session timeout of Apache Kafka.
@@ -42,7 +38,7 @@ class Brokers:
         ]
 
     def register(self, number):
-        response = self.connection.ask(
+        response = self.connection.call(
             "BrokerRegistration",
             4,
             BrokerId=number,
@@ -61,7 +57,7 @@ class Brokers:
         longest = 0
         for number, epoch in self.epochs.items():
             began = time.monotonic()
-            response = self.connection.ask(
+            response = self.connection.call(
                 "BrokerHeartbeat", 1, BrokerId=number, BrokerEpoch=epoch, CurrentMetadataOffset=2**40
             )
             longest = max(longest, time.monotonic() - began)
@@ -80,7 +76,7 @@ def in_controller():
             brokers.register(100 + number)
         for topic in range(TOPICS):
             brokers.heartbeat()
-            response = brokers.connection.ask(
+            response = brokers.connection.call(
                 "CreateTopics",
                 7,
                 TimeoutMs=30_000,

@@ -22,7 +22,8 @@ from confluent_kafka import Producer  # noqa: E402
 
 import counts  # noqa: E402
 import frames  # noqa: E402
-from cluster import Cluster, batch  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from raw_client import batch, record  # noqa: E402
 from report import Report  # noqa: E402
 from schema_registry import FAST_GROUPS, Registry, record_schema  # noqa: E402
 
@@ -81,19 +82,10 @@ def lookups(table, runs):
 
 def framed_records(count, size, in_header):
     """A batch of records whose values have the schema ID 1."""
-
-    def field(data):
-        return frames.varint(len(data) << 1) + data
-
     identifier = b"\0\0\0\0\1"
     value = b"x" * size if in_header else identifier + b"x" * (size - len(identifier))
-    headers = b"\2" + field(b"__value_schema_id") + field(identifier) if in_header else b"\0"
-    return batch(
-        b"".join(
-            field(b"\0\0" + frames.varint(number << 1) + b"\1" + field(value) + headers) for number in range(count)
-        ),
-        count,
-    )
+    headers = [(b"__value_schema_id", identifier)] if in_header else []
+    return batch(b"".join(record(value, offset_delta=number, headers=headers) for number in range(count)), count)
 
 
 def validation(table, _):

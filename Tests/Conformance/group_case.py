@@ -1,15 +1,14 @@
 """The shared fixture of the group tests: a running cluster, a topic with records, consumers and polling helpers."""
 
 import os
-import socket
-import struct
 import sys
 import time
 import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
-from cluster import Cluster, decode_binary  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from raw_client import RawClient  # noqa: E402
 
 RECORDS = 200
 
@@ -78,23 +77,16 @@ class GroupCase(unittest.TestCase):
 
     def coordinator(self, group):
         """Returns the node id of the group's coordinator."""
-        body = struct.pack(">hhih4s", 10, 0, 1, 4, b"test") + self.string(group)
-        with socket.create_connection(("127.0.0.1", self.live_port()), 10) as connection:
-            connection.sendall(struct.pack(">i", len(body)) + body)
-            response = connection.recv(4096)
-        error, node = decode_binary(">hi", response[8:14])
-        self.assertEqual(error, 0)
-        return node
+        with RawClient(self.live_port()) as client:
+            response = client.call("FindCoordinator", 0, Key=group)
+        self.assertEqual(response["ErrorCode"], 0)
+        return response["NodeId"]
 
     def live_port(self):
         for node in self.cluster.nodes.values():
             if node.process.poll() is None:
                 return node.port
         self.fail("no node is running")
-
-    @staticmethod
-    def string(text):
-        return struct.pack(">h", len(text)) + text.encode()
 
     @staticmethod
     def commits(consumer):

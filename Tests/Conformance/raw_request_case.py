@@ -2,7 +2,7 @@
 
 from cluster import run
 from group_case import GroupCase
-from wire import Connection
+from raw_client import RawClient
 
 NONE, LOADING, NOT_AVAILABLE, NOT_COORDINATOR, UNSUPPORTED_VERSION = 0, 14, 15, 16, 35
 TOPIC_DENIED, GROUP_DENIED, NOT_FOUND = 29, 30, 69
@@ -30,11 +30,11 @@ class RawRequestCase(GroupCase):
         def is_successful():
             try:
                 place = self.place or self.coordinator(self.name)
-                connection = Connection(f"127.0.0.1:{self.cluster.port(place)}")
+                connection = RawClient(self.cluster.port(place))
             except (OSError, AssertionError, KeyError):
                 return False
             try:
-                found["answer"] = connection.ask(api, version, **fields)
+                found["answer"] = connection.call(api, version, **fields)
             except OSError:
                 return False
             finally:

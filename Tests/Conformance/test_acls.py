@@ -8,7 +8,7 @@ sys.path.insert(0, os.path.dirname(__file__))
 
 from cluster import run  # noqa: E402
 from group_case import RECORDS, GroupCase  # noqa: E402
-from wire import Connection  # noqa: E402
+from raw_client import RawClient  # noqa: E402
 
 # The principal of clients on a plaintext listener.
 ANONYMOUS = "User:ANONYMOUS"
@@ -305,12 +305,12 @@ class Acls(GroupCase):
         self.rule(
             "--deny-principal", ANONYMOUS, "--deny-host", "127.0.0.2", "--operation", "ClusterAction", "--cluster"
         )
-        connection = Connection(f"127.0.0.1:{self.cluster.port(1)}", "127.0.0.2")
+        connection = RawClient(self.cluster.port(1), source="127.0.0.2")
         self.addCleanup(connection.close)
 
         def errors(api):
             topics = [{"TopicId": bytes(15) + b"t", "Partitions": [{"Partition": 0}, {"Partition": 3}]}]
-            response = connection.ask(api, 0, GroupId="g", Topics=topics)
+            response = connection.call(api, 0, GroupId="g", Topics=topics)
             return [part["ErrorCode"] for topic in response["Results"] for part in topic["Partitions"]]
 
         rejected = [31, 31]
@@ -318,7 +318,7 @@ class Acls(GroupCase):
         for api in ("Read", "Write", "Delete"):
             self.assertEqual(errors(f"{api}ShareGroupState"), rejected)
         self.assertEqual(errors("ReadShareGroupStateSummary"), rejected)
-        found = connection.ask("FindCoordinator", 6, KeyType=2, CoordinatorKeys=["a", "b"])["Coordinators"]
+        found = connection.call("FindCoordinator", 6, KeyType=2, CoordinatorKeys=["a", "b"])["Coordinators"]
         self.assertEqual([one["ErrorCode"] for one in found], rejected)
 
 

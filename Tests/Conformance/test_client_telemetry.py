@@ -17,7 +17,7 @@ PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Programs", 
 
 
 def advertised_apis(cluster):
-    client = RawClient(cluster.port(1))
+    client = RawClient(cluster.port(1), timeout=120)
     try:
         return {entry["ApiKey"] for entry in client.call("ApiVersions", 2)["ApiKeys"]}
     finally:
@@ -64,7 +64,7 @@ class Enabled(unittest.TestCase):
     @classmethod
     def get(cls):
         """Returns a new connection and its subscription."""
-        client = RawClient(cls.cluster.port(1))
+        client = RawClient(cls.cluster.port(1), timeout=120)
         cls.addClassCleanup(client.close)
         return client, client.call("GetTelemetrySubscriptions", 0, ClientInstanceId=bytes(16))
 

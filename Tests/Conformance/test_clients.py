@@ -296,18 +296,19 @@ class Clients(unittest.TestCase):
     # Every version of a request
 
     def test_kafka_python_requests_succeed_in_every_supported_api_version(self):
-        from wire import Connection, request_specs
+        from raw_client import RawClient
+        from request_specs import request_specs
 
         topic = self.topic(1)
         self.assertEqual(self.produced(topic, {"value": b"v"}), [None])
-        connection = Connection(self.cluster.bootstrap.split(",")[0])
+        connection = RawClient(self.cluster.bootstrap.split(",")[0])
         self.addCleanup(connection.close)
         versions = connection.versions()
         for request in request_specs(topic):
             served = versions[request.request.API_KEY]
             for version in (known for known in served if known <= request.request.max_version):
                 with self.subTest(request=request.request.__name__, version=version):
-                    response = connection.call(request, version)
+                    response = connection.call_spec(request, version)
                     self.assertTrue(request.is_successful(response, version), response)
 
 

@@ -2,7 +2,6 @@
 
 import os
 import socket
-import struct
 import subprocess
 import sys
 import time
@@ -11,9 +10,9 @@ import unittest
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
 import kdc  # noqa: E402
-from cluster import BINARY, Cluster, decode_binary, decode_binary_at, many_descriptors  # noqa: E402
+from cluster import BINARY, Cluster, decode_binary_at, many_descriptors  # noqa: E402
 from logins import plain, sasl_exchange  # noqa: E402
-from raw_client import RawClient, until  # noqa: E402
+from raw_client import RawClient, frame, read_frame, until  # noqa: E402
 from test_oauth import ALLOWED, IdentityProvider  # noqa: E402
 
 AUTHENTICATION_FAILED = 58
@@ -21,23 +20,14 @@ PREFIX = "listener.name.extra."
 KERBEROS_QUEUE_MAX = 4096
 
 
-def frame(key, version, body):
-    request = struct.pack(">hhih", key, version, 1, 0) + body
-    return struct.pack(">i", len(request)) + request
-
-
 def login_frames(mechanism, token):
-    return frame(17, 1, struct.pack(">h", len(mechanism)) + mechanism.encode()) + frame(
-        36, 1, struct.pack(">i", len(token)) + token
-    )
+    return frame("SaslHandshake", 1, Mechanism=mechanism) + frame("SaslAuthenticate", 1, AuthBytes=token)
 
 
 def error_code(connection):
-    """Reads a response and returns its error code, or None if the node has closed the connection."""
-    size = connection.recv(4, socket.MSG_WAITALL)
-    if not size:
-        return None
-    return decode_binary_at(">h", connection.recv(decode_binary(">i", size)[0], socket.MSG_WAITALL), 4)[0]
+    """Reads the response to either SASL request, and returns its error code, or None if the connection is closed."""
+    response = read_frame(connection)
+    return response and decode_binary_at(">h", response, 4)[0]
 
 
 class NodeCase(unittest.TestCase):
@@ -56,7 +46,7 @@ class NodeCase(unittest.TestCase):
     def start(self, *environment):
         self.node.prefix = ["env", *environment]
         self.cluster.start(60)
-        self.client = RawClient(self.node.port)
+        self.client = RawClient(self.node.port, timeout=120)
         self.addCleanup(self.client.close)
 
     def try_alter(self, configs):

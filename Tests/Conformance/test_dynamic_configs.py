@@ -10,9 +10,9 @@ import unittest
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
 from certificates import Certificates  # noqa: E402
-from cluster import Cluster, batch, port_is_free, run  # noqa: E402
+from cluster import Cluster, port_is_free, run  # noqa: E402
 from logins import NODE, LoginCluster, plain  # noqa: E402
-from wire import Connection  # noqa: E402
+from raw_client import RawClient, batch  # noqa: E402
 
 NONE, MESSAGE_TOO_LARGE, INVALID_REQUEST = 0, 10, 42
 BROKER, SET, DELETE = 4, 0, 1
@@ -38,7 +38,7 @@ class NodeCase(unittest.TestCase):
         self.connection = self.connect()
 
     def connect(self, address=None):
-        connection = Connection(address or self.cluster.bootstrap)
+        connection = RawClient(address or self.cluster.bootstrap)
         connection.socket.settimeout(60)
         self.addCleanup(connection.close)
         return connection
@@ -58,7 +58,7 @@ class NodeCase(unittest.TestCase):
         return sum(float(line.split()[-1]) for line in self.node.metrics().splitlines() if line.startswith(prefix))
 
     def produce(self, count=1):
-        return self.connection.ask(
+        return self.connection.call(
             "Produce",
             9,
             Acks=1,
@@ -70,7 +70,7 @@ class NodeCase(unittest.TestCase):
 class BrokerConfigs(NodeCase):
     def try_alter(self, configs, broker="1", connection=None):
         """Sets the configs, and deletes those whose value is None. Returns the result of the resource."""
-        return (connection or self.connection).ask(
+        return (connection or self.connection).call(
             "IncrementalAlterConfigs",
             1,
             Resources=[
@@ -93,7 +93,7 @@ class BrokerConfigs(NodeCase):
         self.eventually(lambda: self.dynamic(broker).get("log.roll.ms") == marker)
 
     def dynamic(self, broker="1"):
-        response = self.connection.ask(
+        response = self.connection.call(
             "DescribeConfigs",
             4,
             Resources=[{"ResourceType": BROKER, "ResourceName": broker, "ConfigurationKeys": None}],
@@ -134,7 +134,7 @@ class BrokerConfigs(NodeCase):
             return False
 
     def advertised_ports(self, address):
-        return [b["Port"] for b in self.connect(address).ask("Metadata", 12, Topics=[])["Brokers"]]
+        return [b["Port"] for b in self.connect(address).call("Metadata", 12, Topics=[])["Brokers"]]
 
     def test_a_listener_is_added_moved_and_removed_with_its_connections(self):
         self.alter(self.listener("PLAINTEXT"))
@@ -208,7 +208,7 @@ class BrokerConfigs(NodeCase):
                 result = self.try_alter({**configs, "log.segment.delete.delay.ms": "5"})
                 self.assertEqual(result["ErrorCode"], INVALID_REQUEST)
                 self.assertIn(text, result["ErrorMessage"])
-        legacy = self.connection.ask(
+        legacy = self.connection.call(
             "AlterConfigs",
             2,
             Resources=[
@@ -304,15 +304,15 @@ class RequestQuotas(NodeCase):
             "--entity-type",
             "clients",
             "--entity-name",
-            "wire",
+            "raw",
             *arguments,
         )
 
     def fetch(self, replica):
-        return self.connection.ask("Fetch", 12, ReplicaId=replica, MaxWaitMs=0, SessionEpoch=-1, Topics=[])
+        return self.connection.call("Fetch", 12, ReplicaId=replica, MaxWaitMs=0, SessionEpoch=-1, Topics=[])
 
     def metadata(self):
-        return self.connection.ask("Metadata", 12, Topics=[])
+        return self.connection.call("Metadata", 12, Topics=[])
 
     def test_a_client_over_its_quota_is_throttled_and_muted_except_for_follower_fetches(self):
         self.cluster.create_topic("t")
@@ -322,13 +322,13 @@ class RequestQuotas(NodeCase):
         sent = time.monotonic()
         throttle = self.produce()["ThrottleTimeMs"]
         self.assertTrue(0 < throttle <= 1000, throttle)
-        forwarded = self.connection.ask("ListPartitionReassignments", 0, TimeoutMs=30_000, Topics=None)
+        forwarded = self.connection.call("ListPartitionReassignments", 0, TimeoutMs=30_000, Topics=None)
         # The broker did not start the request until the throttle time had passed.
         self.assertGreater(time.monotonic() - sent, throttle / 1000 * 0.5)
         self.assertGreater(forwarded["ThrottleTimeMs"], 0)
         self.assertGreater(self.fetch(replica=-1)["ThrottleTimeMs"], 0)
         for name in ("used_microseconds", "throttle_milliseconds"):
-            self.assertGreater(self.metric(f'martlet_request_quota_{name}_total{{user="",client_id="wire"}}'), 0)
+            self.assertGreater(self.metric(f'martlet_request_quota_{name}_total{{user="",client_id="raw"}}'), 0)
         self.assertGreater(self.metric("martlet_request_quota_exempt_microseconds_total"), 0)
         self.set_quota("--delete-config", "request_percentage")
         self.eventually(lambda: self.metadata()["ThrottleTimeMs"] == 0)

@@ -3,8 +3,6 @@
 import asyncio
 import os
 import shutil
-import socket
-import struct
 import subprocess
 import sys
 import time
@@ -12,9 +10,9 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from cluster import decode_binary  # noqa: E402
 from group_case import RECORDS, GroupCase  # noqa: E402
-from wire import Connection, RequestSpec  # noqa: E402
+from raw_client import RawClient, commit_fields  # noqa: E402
+from request_specs import RequestSpec  # noqa: E402
 
 
 class Groups(GroupCase):
@@ -226,19 +224,8 @@ class Groups(GroupCase):
 
         topic = self.filled_topic(1)
         self.assertEqual(self.coordinator(topic) > 0, True)
-        address = ("127.0.0.1", self.cluster.nodes[self.coordinator(topic)].port)
         for version, offset in ((0, 11), (1, 12)):
-            body = struct.pack(">hhih4s", 8, version, 1, 4, b"test") + self.string(topic)
-            if version == 1:
-                body += struct.pack(">i", -1) + self.string("")
-            body += struct.pack(">i", 1) + self.string(topic) + struct.pack(">iiq", 1, 0, offset)
-            if version == 1:
-                body += struct.pack(">q", -1)
-            body += self.string("m")
-            with socket.create_connection(address, 10) as connection:
-                connection.sendall(struct.pack(">i", len(body)) + body)
-                reply = connection.recv(4096)
-            self.assertEqual(decode_binary(">h", reply[-2:]), (0,))
+            self.assertEqual(self.commit(topic, topic, "m", version=version, offset=offset), 0)
             probe = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": topic})
             found = probe.committed([TopicPartition(topic, 0)], timeout=20)[0]
             probe.close()
@@ -252,14 +239,7 @@ class Groups(GroupCase):
 
         def commits(group, kept):
             """Commits with OffsetCommit v2, which carries a retention time. `kept` is that time in milliseconds."""
-            body = struct.pack(">hhih4s", 8, 2, 1, 4, b"test") + self.string(group)
-            body += struct.pack(">i", -1) + self.string("") + struct.pack(">q", kept)
-            body += struct.pack(">i", 1) + self.string(topic) + struct.pack(">iiq", 1, 0, 7)
-            body += self.string("m")
-            address = ("127.0.0.1", self.cluster.nodes[self.coordinator(group)].port)
-            with socket.create_connection(address, 10) as connection:
-                connection.sendall(struct.pack(">i", len(body)) + body)
-                return decode_binary(">h", connection.recv(4096)[-2:]) == (0,)
+            return self.commit(group, topic, "m", offset=7, retention_ms=kept) == 0
 
         self.until(lambda: commits(topic, 1000), "the coordinator accepts the commit")
         self.until(lambda: commits(topic + "-kept", 3_600_000), "the other group's commit is accepted")
@@ -290,11 +270,11 @@ class Groups(GroupCase):
         groups = [f"{topic}-{n}" for n in range(3)]
         for group in groups[:2]:
             self.until(lambda: self.commit(group, topic, "m") == 0, "the coordinator accepts a commit")
-        connection = Connection(f"127.0.0.1:{self.live_port()}")
+        connection = RawClient(self.live_port())
         self.addCleanup(connection.close)
 
         def send_request(request, response, version):
-            return connection.call(RequestSpec(type(request), response, lambda _: request, None), version)
+            return connection.call_spec(RequestSpec(type(request), response, lambda _: request, None), version)
 
         # KIP-699: the response has one entry for each key.
         found = send_request(
@@ -308,7 +288,7 @@ class Groups(GroupCase):
         wanted = consumer.OffsetFetchRequest.OffsetFetchRequestGroup
         topics = [wanted.OffsetFetchRequestTopics(name=topic, partition_indexes=[0, 1])]
         for node in self.cluster.nodes.values():
-            connection = Connection(f"127.0.0.1:{node.port}")
+            connection = RawClient(node.port)
             self.addCleanup(connection.close)
             reply = send_request(
                 consumer.OffsetFetchRequest(
@@ -328,42 +308,52 @@ class Groups(GroupCase):
 
     # Bad input
 
-    def ask(self, group, key, version, body, flexible=False):
-        """Sends a request to the group's coordinator and returns the response body."""
-        header = struct.pack(">hhih4s", key, version, 1, 4, b"test") + (b"\0" if flexible else b"")
-        with socket.create_connection(
-            ("127.0.0.1", self.cluster.nodes[self.coordinator(group)].port), 10
-        ) as connection:
-            connection.sendall(struct.pack(">i", len(header + body)) + header + body)
-            reply = connection.recv(65536)
-        return reply[9 if flexible else 8 :]
+    def call_coordinator(self, api, version, **fields):
+        """Sends a request to the coordinator of the request's group, and returns the response."""
+        with RawClient(self.cluster.port(self.coordinator(fields["GroupId"]))) as client:
+            return client.call(api, version, **fields)
 
     def join(self, group, assignor, session=10000):
         """Sends JoinGroup v1 as a new member and returns the error code."""
-        body = self.string(group) + struct.pack(">ii", session, 10000) + self.string("")
-        body += self.string("consumer") + struct.pack(">i", 1) + self.string(assignor)
-        return decode_binary(">h", self.ask(group, 11, 1, body + struct.pack(">i", 0))[:2])[0]
+        return self.call_coordinator(
+            "JoinGroup",
+            1,
+            GroupId=group,
+            SessionTimeoutMs=session,
+            RebalanceTimeoutMs=10000,
+            ProtocolType="consumer",
+            Protocols=[{"Name": assignor}],
+        )["ErrorCode"]
 
     def heartbeat(self, group, generation, member):
-        body = self.string(group) + struct.pack(">i", generation) + self.string(member)
-        return decode_binary(">h", self.ask(group, 12, 0, body)[:2])[0]
+        response = self.call_coordinator("Heartbeat", 0, GroupId=group, GenerationId=generation, MemberId=member)
+        return response["ErrorCode"]
 
-    def commit(self, group, topic, metadata, generation=-1, member=""):
-        """Sends OffsetCommit v2 and returns the error code."""
-        body = self.string(group) + struct.pack(">i", generation) + self.string(member)
-        body += struct.pack(">qi", -1, 1) + self.string(topic) + struct.pack(">iiq", 1, 0, 5)
-        return decode_binary(">h", self.ask(group, 8, 2, body + self.string(metadata))[-2:])[0]
+    def commit(self, group, topic, metadata, generation=-1, member="", version=2, offset=5, retention_ms=-1):
+        """Sends OffsetCommit for partition 0 and returns the error code."""
+        response = self.call_coordinator(
+            "OffsetCommit",
+            version,
+            GenerationIdOrMemberEpoch=generation,
+            MemberId=member,
+            RetentionTimeMs=retention_ms,
+            **commit_fields(group, topic, {0: offset}, metadata),
+        )
+        return response["Topics"][0]["Partitions"][0]["ErrorCode"]
 
     def consumer_heartbeat(self, group, epoch, assignor):
         """Sends ConsumerGroupHeartbeat v1 and returns the error code."""
-
-        def compact(text):
-            return bytes([len(text) + 1]) + text.encode()
-
-        body = compact(group) + compact("a-member") + struct.pack(">i", epoch) + b"\0\0"
-        body += struct.pack(">i", 60_000) + b"\x02" + compact("t") + b"\0" + compact(assignor)
-        reply = self.ask(group, 68, 1, body + b"\x01\0", flexible=True)
-        return decode_binary(">h", reply[4:6])[0]
+        return self.call_coordinator(
+            "ConsumerGroupHeartbeat",
+            1,
+            GroupId=group,
+            MemberId="a-member",
+            MemberEpoch=epoch,
+            RebalanceTimeoutMs=60_000,
+            SubscribedTopicNames=["t"],
+            ServerAssignor=assignor,
+            TopicPartitions=[],
+        )["ErrorCode"]
 
     def test_invalid_group_requests_are_rejected_without_disrupting_the_group(self):
         topic = self.filled_topic()
@@ -414,7 +404,7 @@ class StalledCoordinator(GroupCase):
         controller = self.cluster.controller()
         group = next(each for each in groups if self.coordinator(each) != controller)
         node = self.cluster.nodes[self.coordinator(group)]
-        connection = Connection(f"127.0.0.1:{node.port}")
+        connection = RawClient(node.port)
         self.addCleanup(connection.close)
         wanted = consumer.OffsetFetchRequest.OffsetFetchRequestGroup
         spec = RequestSpec(
@@ -424,15 +414,15 @@ class StalledCoordinator(GroupCase):
             None,
         )
         # The node that handled FindCoordinator may have received the metadata before the coordinator did.
-        self.until(lambda: connection.call(spec, 8).groups[0].error_code == 0, "the coordinator is available")
+        self.until(lambda: connection.call_spec(spec, 8).groups[0].error_code == 0, "the coordinator is available")
         node.pause()
         try:
-            connection.send(spec, 8)
+            connection.send_spec(spec, 8)
             # Pause for longer than any lease lasts.
             time.sleep(3)
         finally:
             node.resume()
-        self.assertEqual(connection.receive(spec, 8).groups[0].error_code, 0)
+        self.assertEqual(connection.receive_spec(spec, 8).groups[0].error_code, 0)
 
 
 if __name__ == "__main__":

@@ -7,8 +7,8 @@ import unittest
 sys.path.insert(0, os.path.dirname(__file__))
 
 from logins import LoginCluster  # noqa: E402
+from raw_client import RawClient  # noqa: E402
 from raw_request_case import RawRequestCase  # noqa: E402
-from wire import Connection  # noqa: E402
 
 # U+212A KELVIN SIGN is canonically equivalent to K.
 KELVIN = "\u212a"
@@ -46,9 +46,9 @@ class EquivalentNames(RawRequestCase):
         """The responses of all brokers to the same request."""
         responses = []
         for number in self.cluster.nodes:
-            connection = Connection(f"127.0.0.1:{self.cluster.port(number)}")
+            connection = RawClient(self.cluster.port(number))
             self.addCleanup(connection.close)
-            responses.append(connection.ask(api, version, **fields))
+            responses.append(connection.call(api, version, **fields))
         return responses
 
     def test_unicode_equivalent_topic_name_does_not_bypass_a_deny_acl(self):

@@ -33,7 +33,7 @@ class SingleNode(unittest.TestCase):
 
     def setUp(self):
         self.name = self.id().split(".")[-1]
-        self.client = RawClient(self.cluster.port(1))
+        self.client = RawClient(self.cluster.port(1), timeout=120)
         self.addCleanup(self.client.close)
         until(lambda: self.client.call("FindCoordinator", 3, Key=self.name)["ErrorCode"] == NONE, "a coordinator")
         until(lambda: self.delete_group()["ErrorCode"] not in COORDINATOR_RETRIABLE, "the coordinator has loaded")
@@ -60,7 +60,7 @@ class SingleNode(unittest.TestCase):
             (None, 1, INVALID_REQUEST),
         ):
             self.assertEqual(error(self.client, cluster, node), expected, (cluster, node))
-        controller = RawClient(self.cluster.controller_port(1))
+        controller = RawClient(self.cluster.controller_port(1), timeout=120)
         self.addCleanup(controller.close)
         self.assertEqual(error(controller, "other", 2), NONE)
 
@@ -243,7 +243,7 @@ class ControllerUnregistration(unittest.TestCase):
             return run(name, "--bootstrap-server", f"127.0.0.1:{cluster.port(active)}", *arguments, check=check)
 
         def registered():
-            client = RawClient(cluster.controller_port(active))
+            client = RawClient(cluster.controller_port(active), timeout=120)
             try:
                 return {node["BrokerId"] for node in client.call("DescribeCluster", 1, EndpointType=2)["Brokers"]}
             finally:

@@ -2,8 +2,6 @@
 
 import os
 import random
-import socket
-import struct
 import sys
 import time
 import unittest
@@ -11,25 +9,17 @@ import zlib
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
-from cluster import Cluster, batch, decode_binary, decode_binary_at, run  # noqa: E402
+from cluster import Cluster, run  # noqa: E402
+from raw_client import RawClient, batch, zigzag  # noqa: E402
 
 MIB = 1 << 20
 
 
 def bomb(size):
     """Returns a gzip batch with one record whose value is `size` zero bytes."""
-
-    def varint(number):
-        number <<= 1
-        out = b""
-        while number > 127:
-            out += bytes([number & 127 | 128])
-            number >>= 7
-        return out + bytes([number])
-
-    head = b"\0" + varint(0) + varint(0) + varint(1) + b"k" + varint(size)
+    head = b"\0" + zigzag(0) + zigzag(0) + zigzag(1) + b"k" + zigzag(size)
     packer = zlib.compressobj(9, zlib.DEFLATED, 31)
-    packed = packer.compress(varint(len(head) + size + 1) + head)
+    packed = packer.compress(zigzag(len(head) + size + 1) + head)
     for _ in range(size >> 20):
         packed += packer.compress(bytes(1 << 20))
     packed += packer.compress(b"\0") + packer.flush()
@@ -38,14 +28,8 @@ def bomb(size):
 
 def produce_raw(port, topic, batch):
     """Sends a batch as it is (Produce v3, acks=all) and returns the partition's error code."""
-    name = topic.encode()
-    body = struct.pack(">hhih", 0, 3, 1, -1) + struct.pack(">hhi", -1, -1, 30_000)
-    body += struct.pack(">ih", 1, len(name)) + name + struct.pack(">iii", 1, 0, len(batch)) + batch
-    with socket.create_connection(("127.0.0.1", port), 60) as connection:
-        connection.sendall(struct.pack(">i", len(body)) + body)
-        with connection.makefile("rb") as responses:
-            response = responses.read(decode_binary(">i", responses.read(4))[0])
-    return decode_binary_at(">h", response, 4 + 4 + 2 + len(name) + 4 + 4)[0]
+    with RawClient(port, timeout=60) as client:
+        return client.produce(topic, [(0, batch)], version=3, timeout_ms=30_000)[0]["ErrorCode"]
 
 
 class LogRetention(unittest.TestCase):

@@ -1,7 +1,6 @@
 """Tests the broker's responses to individual requests, which are encoded with kafka-python's message schemas."""
 
 import os
-import struct
 import sys
 import time
 import unittest
@@ -18,7 +17,8 @@ from kafka.record.memory_records import MemoryRecordsBuilder
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
 from cluster import Cluster, run  # noqa: E402
-from wire import Connection, RequestSpec  # noqa: E402
+from raw_client import RawClient, sized  # noqa: E402
+from request_specs import RequestSpec  # noqa: E402
 
 NONE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, UNSUPPORTED = 0, 1, 3, 6, 35
 INVALID_REQUEST, SESSION_NOT_FOUND, SESSION_EPOCH, FENCED_EPOCH, UNKNOWN_EPOCH = 42, 70, 71, 74, 75
@@ -35,12 +35,12 @@ class Protocol(unittest.TestCase):
         cls.cluster.start()
 
     def connect(self, node):
-        connection = Connection(f"127.0.0.1:{self.cluster.port(node)}")
+        connection = RawClient(self.cluster.port(node))
         self.addCleanup(connection.close)
         return connection
 
     def call(self, connection, request, response, version):
-        return connection.call(RequestSpec(type(request), response, lambda _: request, None), version)
+        return connection.call_spec(RequestSpec(type(request), response, lambda _: request, None), version)
 
     def topic(self, partitions=1, **configs):
         name = self.id().split(".")[-1].replace("test_", "")
@@ -130,9 +130,9 @@ class Protocol(unittest.TestCase):
         )
         if acks == 0:
             request.API_VERSION = version
-            request.with_header(9, "wire")
-            frame = request.encode(header=True)
-            connection.socket.sendall(struct.pack(">i", len(frame)) + frame)
+            # The next response must not have this correlation ID, because the broker does not respond to this request.
+            request.with_header(9, connection.client_id)
+            connection.send(sized(request.encode(header=True)))
             return None
         reply = self.call(connection, request, producing.ProduceResponse, version)
         return reply, reply.responses[0].partition_responses[0]
@@ -380,9 +380,9 @@ class Protocol(unittest.TestCase):
         ):
             began = time.monotonic()
             for spec in (first, second):
-                connection.send(spec, 0 if spec is versions else 12)
-            self.assertEqual(connection.receive(first, 12).error_code, NONE)
-            connection.receive(second, 0 if second is versions else 12)
+                connection.send_spec(spec, 0 if spec is versions else 12)
+            self.assertEqual(connection.receive_spec(first, 12).error_code, NONE)
+            connection.receive_spec(second, 0 if second is versions else 12)
             if is_ended:
                 self.assertLess(time.monotonic() - began, 5)
             else:
@@ -773,7 +773,7 @@ class Protocol(unittest.TestCase):
         ports = {number: self.cluster.port(number) for number in (1, 2, 3)}
         connection = self.connect(1)
         self.assertEqual(brokers(connection), {(n, ports[n], False) for n in ports})
-        controllers = Connection(f"127.0.0.1:{self.cluster.controller_port(1)}")
+        controllers = RawClient(self.cluster.controller_port(1))
         self.addCleanup(controllers.close)
         self.assertEqual(
             brokers(controllers, endpoint_type=2), {(n, self.cluster.controller_port(n), False) for n in ports}

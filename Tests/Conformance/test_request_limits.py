@@ -9,8 +9,8 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from cluster import Cluster, batch  # noqa: E402
-from raw_client import RawClient, decode, frame, record, until, zigzag  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from raw_client import RawClient, batch, decode, frame, record, until, zigzag  # noqa: E402
 
 MEMORY_MAX = 600 << 20
 ZSTD, INVALID_REQUEST, POLICY_VIOLATION = 4, 42, 44
@@ -52,7 +52,7 @@ class RequestLimits(unittest.TestCase):
         self.assertLess(peak, MEMORY_MAX)
 
     def connect(self, **options):
-        client = RawClient(self.cluster.port(1), **options)
+        client = RawClient(self.cluster.port(1), timeout=120, **options)
         self.addCleanup(client.close)
         return client
 
@@ -122,7 +122,7 @@ class RequestLimits(unittest.TestCase):
         self.large_group()
         request = frame("DescribeGroups", 0, Groups=[self.name] * 4)
         for _ in range(60):
-            self.connect(receive_buffer=4096).socket.sendall(request * 40)
+            self.connect(receive_buffer=4096).send(request * 40)
         until(lambda: self.reached("slow_reader") > 0, "a client is closed")
         self.assertEqual(len(self.client.call("Metadata", 4, Topics=[])["Brokers"]), 1)
         self.assertEqual(len(decode("DescribeGroups", 0, self.client.exchange(request))["Groups"]), 4)
@@ -150,7 +150,7 @@ class RequestLimits(unittest.TestCase):
         )
         consumers = [self.connect(receive_buffer=4096) for _ in range(60)]
         for consumer in consumers:
-            consumer.socket.sendall(request)
+            consumer.send(request)
             select.select([consumer.socket], [], [], 60)
         # Copies of all records would take 270 MB.
         used = until(lambda: self.metric("martlet_response_memory_bytes"), "the responses are charged")

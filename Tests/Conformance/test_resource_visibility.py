@@ -11,8 +11,8 @@ import unittest
 
 sys.path.insert(0, os.path.dirname(__file__))
 
-from cluster import Cluster, batch  # noqa: E402
-from raw_client import API_NAMES, MESSAGES, RawClient, codec, frame, record, until  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from raw_client import API_NAMES, MESSAGES, RawClient, batch, codec, frame, record, until  # noqa: E402
 
 # A new API must be added to one of these three lists after its authorization has been reviewed.
 # The responses of these APIs contain stored names that the request does not contain.
@@ -170,7 +170,7 @@ class ResourceVisibility(unittest.TestCase):
         self.create_transaction_and_users()
 
     def connect(self, port, user=None):
-        client = RawClient(port, user)
+        client = RawClient(port, user, timeout=120)
         self.addCleanup(client.close)
         return client
 

@@ -13,8 +13,9 @@ import unittest
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
 import java_client  # noqa: E402
-from cluster import decode_binary, run  # noqa: E402
+from cluster import run  # noqa: E402
 from logins import PASSWORDS, LoginCluster, plain, scram  # noqa: E402
+from raw_client import RawClient, frame, sized  # noqa: E402
 
 PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Programs", "java")
 MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]
@@ -187,7 +188,7 @@ class SaslAuthentication(unittest.TestCase):
         port = self.cluster.port(1)
         # Send a request before authentication, a frame above the size limit for unauthenticated clients, and bytes that
         # are not a Kafka request.
-        for sent in [struct.pack(">ihhih", 10, 3, 0, 1, -1), struct.pack(">i", 1 << 20), b"GET / HTTP/1.1\r\n\r\n"]:
+        for sent in [frame("Metadata", 0), struct.pack(">i", 1 << 20), b"GET / HTTP/1.1\r\n\r\n"]:
             with self.subTest(sent=sent), socket.create_connection(("127.0.0.1", port), 5) as connection:
                 connection.sendall(sent)
                 self.assertEqual(connection.recv(100), b"")
@@ -195,24 +196,15 @@ class SaslAuthentication(unittest.TestCase):
         self.assertEqual(rejected.returncode, 1)
 
     def test_sasl_handshake_v0_is_followed_by_raw_sasl_tokens(self):
-        def frame(data):
-            return struct.pack(">i", len(data)) + data
-
-        def response(connection):
-            size = decode_binary(">i", connection.recv(4, socket.MSG_WAITALL))[0]
-            return connection.recv(size, socket.MSG_WAITALL) if size else b""
-
         for password, is_accepted in [(PASSWORDS["ann"], True), ("wrong", False)]:
-            with socket.create_connection(("127.0.0.1", self.cluster.port(1)), 5) as connection:
-                connection.sendall(frame(struct.pack(">hhihh5s", 17, 0, 7, -1, 5, b"PLAIN")))
-                self.assertEqual(decode_binary(">ih", response(connection)[:6]), (7, 0))
-                connection.sendall(frame(f"\0ann\0{password}".encode()))
+            with RawClient(self.cluster.port(1), timeout=5) as client:
+                self.assertEqual(client.call("SaslHandshake", 0, Mechanism="PLAIN")["ErrorCode"], 0)
+                client.send(sized(f"\0ann\0{password}".encode()))
                 if not is_accepted:
-                    self.assertEqual(connection.recv(4), b"")
+                    self.assertEqual(client.socket.recv(4), b"")
                     continue
-                self.assertEqual(response(connection), b"")
-                connection.sendall(frame(struct.pack(">hhih", 18, 0, 8, -1)))
-                self.assertEqual(decode_binary(">ih", response(connection)[:6]), (8, 0))
+                self.assertEqual(client.receive(), b"")
+                self.assertEqual(client.call("ApiVersions", 0)["ErrorCode"], 0)
 
 
 class SaslOverTls(unittest.TestCase):

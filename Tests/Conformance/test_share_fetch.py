@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.dirname(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
 from cluster import Cluster, run  # noqa: E402
-from wire import Connection  # noqa: E402
+from raw_client import RawClient  # noqa: E402
 
 NONE, UNKNOWN_TOPIC, INVALID_REQUEST, UNKNOWN_TOPIC_ID = 0, 3, 42, 100
 NOT_LEADER, TOPIC_DENIED, GROUP_DENIED = 6, 29, 30
@@ -28,7 +28,7 @@ class IsolatedLeader(unittest.TestCase):
         described = run("topics", "--bootstrap-server", cluster.bootstrap, "--describe", "--topic", "t").stdout
         topic = base64.urlsafe_b64decode(re.search(r"TopicId: (\S+)", described)[1] + "==")
         leader = int(re.search(r"Leader: (\d+)", described)[1])
-        link = Connection(f"127.0.0.1:{cluster.port(leader)}")
+        link = RawClient(cluster.port(leader))
         self.addCleanup(link.close)
         for node in cluster.nodes.values():
             if node.number != leader:
@@ -36,7 +36,7 @@ class IsolatedLeader(unittest.TestCase):
         errors, deadline = None, time.monotonic() + 60
         while errors != [NOT_LEADER]:
             self.assertLess(time.monotonic(), deadline, errors)
-            response = link.ask(
+            response = link.call(
                 "ShareFetch",
                 2,
                 GroupId="g",
@@ -76,7 +76,7 @@ class ShareFetch(unittest.TestCase):
         text = re.search(r"TopicId: (\S+)", shown)[1]
         self.text = text
         self.topic = base64.urlsafe_b64decode(text + "==")
-        self.link = Connection(self.cluster.bootstrap)
+        self.link = RawClient(self.cluster.bootstrap)
         self.addCleanup(self.link.close)
         self.set_up(text)
 
@@ -89,8 +89,8 @@ class ShareFetch(unittest.TestCase):
         while errors != {NONE}:
             self.assertLess(time.monotonic(), deadline, errors)
             # The first FindCoordinator request creates the share state topic.
-            self.link.ask("FindCoordinator", 6, KeyType=2, CoordinatorKeys=[f"{self.name}:{text}:0"])
-            response = self.link.ask(
+            self.link.call("FindCoordinator", 6, KeyType=2, CoordinatorKeys=[f"{self.name}:{text}:0"])
+            response = self.link.call(
                 "InitializeShareGroupState",
                 0,
                 GroupId=self.name,
@@ -128,10 +128,10 @@ class ShareFetch(unittest.TestCase):
             "ForgottenTopicsData": [],
             **more,
         }
-        return (link or self.link).ask("ShareFetch", 2, **fields)
+        return (link or self.link).call("ShareFetch", 2, **fields)
 
     def acknowledge(self, member, epoch, output, link=None, **more):
-        response = (link or self.link).ask(
+        response = (link or self.link).call(
             "ShareAcknowledge",
             2,
             **{
@@ -260,7 +260,7 @@ class ShareFetch(unittest.TestCase):
 
     def test_acquired_records_are_released_when_the_connection_closes(self):
         self.write("a", "b", "c")
-        link = Connection(self.cluster.bootstrap)
+        link = RawClient(self.cluster.bootstrap)
         _, found = self.all("one", 3, link)
         self.assertEqual({some[2] for records in found.values() for some in records}, {1})
         link.close()
@@ -296,7 +296,7 @@ class ShareFetch(unittest.TestCase):
 
     def test_reinitialized_share_partition_state_takes_effect_immediately(self):
         self.write("a", "b", "c")
-        frozen = Connection(self.cluster.bootstrap)
+        frozen = RawClient(self.cluster.bootstrap)
         self.addCleanup(frozen.close)
         epoch, found = self.all("frozen", 3, frozen)
         output = {n: [(first, last, [ACCEPT]) for first, last, _ in some] for n, some in found.items()}
@@ -312,7 +312,7 @@ class ShareFetch(unittest.TestCase):
         starts, deadline = {100}, time.monotonic() + 20
         while starts != {0}:
             self.assertLess(time.monotonic(), deadline, starts)
-            response = self.link.ask(
+            response = self.link.call(
                 "ReadShareGroupStateSummary",
                 1,
                 GroupId=self.name,
@@ -328,7 +328,7 @@ class ShareFetch(unittest.TestCase):
         self.assertEqual(sum(last - first + 1 for some in rest.values() for first, last, _ in some), 5)
 
     def test_waiting_share_fetch_acquires_no_records_after_its_session_is_closed(self):
-        other = Connection(self.cluster.bootstrap)
+        other = RawClient(self.cluster.bootstrap)
         self.addCleanup(other.close)
 
         def move():

@@ -10,7 +10,7 @@ sys.path.insert(0, os.path.dirname(__file__))
 
 from cluster import run  # noqa: E402
 from group_case import GroupCase  # noqa: E402
-from wire import Connection  # noqa: E402
+from raw_client import RawClient  # noqa: E402
 
 NONE, UNKNOWN_TOPIC, LOADING, NOT_AVAILABLE, NOT_COORDINATOR = 0, 3, 14, 15, 16
 INVALID_REQUEST, FENCED_LEADER, FENCED_STATE = 42, 74, 124
@@ -42,9 +42,9 @@ class ShareState(GroupCase):
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete", "--if-exists", "--topic", self.name)
 
     def call(self, node, api, version, **fields):
-        connection = Connection(f"127.0.0.1:{self.cluster.port(node)}")
+        connection = RawClient(self.cluster.port(node))
         try:
-            return connection.ask(api, version, **fields)
+            return connection.call(api, version, **fields)
         finally:
             connection.close()
 

@@ -1,7 +1,6 @@
 """Behaviour of a single node that clients and their test suites rely on, as Apache Kafka shows it."""
 
 import os
-import struct
 import sys
 import time
 import unittest
@@ -10,8 +9,8 @@ from confluent_kafka import Producer, ShareConsumer
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
-from cluster import Cluster, batch, decode_binary, decode_binary_at, run  # noqa: E402
-from wire import Connection  # noqa: E402
+from cluster import Cluster, run  # noqa: E402
+from raw_client import RawClient, batch, decode, frame  # noqa: E402
 
 NONE, UNKNOWN_TOPIC, INVALID_REQUEST, SESSION_NOT_FOUND = 0, 3, 42, 70
 BROKER, SET = 4, 0
@@ -40,7 +39,7 @@ class SingleNode(unittest.TestCase):
         self.connection = self.connect()
 
     def connect(self):
-        connection = Connection(self.cluster.bootstrap)
+        connection = RawClient(self.cluster.bootstrap)
         self.addCleanup(connection.close)
         return connection
 
@@ -59,7 +58,7 @@ class SingleNode(unittest.TestCase):
         """Writes with acks=1 and returns the offset after the batch."""
 
         def attempt():
-            response = self.connection.ask(
+            response = self.connection.call(
                 "Produce",
                 9,
                 Acks=1,
@@ -79,7 +78,7 @@ class SingleNode(unittest.TestCase):
         return self.eventually(attempt)
 
     def latest(self, partition=0, connection=None):
-        response = (connection or self.connection).ask(
+        response = (connection or self.connection).call(
             "ListOffsets",
             7,
             ReplicaId=-1,
@@ -92,7 +91,7 @@ class SingleNode(unittest.TestCase):
             {"Partition": number, "FetchOffset": offset, "PartitionMaxBytes": 1 << 20}
             for number, offset in offsets.items()
         ]
-        return connection.ask(
+        return connection.call(
             "Fetch",
             12,
             MaxWaitMs=wait,
@@ -140,7 +139,7 @@ class SingleNode(unittest.TestCase):
             self.assertEqual(fetched["HighWatermark"], after)
             self.assertEqual(len(fetched["Records"]), (after - end + 1) * len(batch(RECORD, 1)))
             end = self.produce(partition)
-            deleted = reader.ask(
+            deleted = reader.call(
                 "DeleteRecords",
                 2,
                 TimeoutMs=30_000,
@@ -176,12 +175,20 @@ class SingleNode(unittest.TestCase):
         session = self.fetch(self.connection, {0: 0}, epoch=0)["SessionId"]
         for epoch in range(1, 4):
             connection = self.connect()
-            # Fetch v7 that waits ten minutes, then ApiVersions v0.
-            fetch = struct.pack(">hhihiiiibiiii", 1, 7, 1, -1, -1, 600_000, 1, 1 << 20, 0, session, epoch, 0, 0)
-            versions = struct.pack(">hhih", 18, 0, 2, -1)
-            connection.socket.sendall(b"".join(struct.pack(">i", len(frame)) + frame for frame in (fetch, versions)))
-            response = connection.read(decode_binary(">i", connection.read(4))[0])
-            self.assertEqual(decode_binary_at(">iihi", response), (1, 0, NONE, session))
+            fetch = frame(
+                "Fetch",
+                7,
+                correlation_id=1,
+                MaxWaitMs=600_000,
+                MinBytes=1,
+                MaxBytes=1 << 20,
+                SessionId=session,
+                SessionEpoch=epoch,
+            )
+            response = decode("Fetch", 7, connection.exchange(fetch + frame("ApiVersions", 0)), correlation_id=1)
+            self.assertEqual(
+                (response["ThrottleTimeMs"], response["ErrorCode"], response["SessionId"]), (0, NONE, session)
+            )
 
     def test_a_batch_whose_offset_deltas_are_all_0_is_stored_with_consecutive_offsets(self):
         self.create()
@@ -191,7 +198,7 @@ class SingleNode(unittest.TestCase):
 
     def test_metadata_request_that_auto_creates_a_topic_returns_unknown_topic(self):
         def error(creates):
-            response = self.connection.ask(
+            response = self.connection.call(
                 "Metadata", 12, Topics=[{"Name": self.topic}], AllowAutoTopicCreation=creates
             )
             return response["Topics"][0]["ErrorCode"]
@@ -201,7 +208,7 @@ class SingleNode(unittest.TestCase):
 
     def test_broker_configs_are_altered_and_described_as_in_kafka(self):
         def alter(name, value):
-            return self.connection.ask(
+            return self.connection.call(
                 "IncrementalAlterConfigs",
                 1,
                 Resources=[
@@ -214,7 +221,7 @@ class SingleNode(unittest.TestCase):
             )["Responses"][0]["ErrorCode"]
 
         def described():
-            response = self.connection.ask(
+            response = self.connection.call(
                 "DescribeConfigs",
                 4,
                 IncludeSynonyms=True,
@@ -231,7 +238,7 @@ class SingleNode(unittest.TestCase):
 
     def test_a_dynamic_connection_limit_applies_to_new_connections(self):
         def limit(count):
-            self.connection.ask(
+            self.connection.call(
                 "IncrementalAlterConfigs",
                 1,
                 Resources=[
@@ -250,7 +257,7 @@ class SingleNode(unittest.TestCase):
             )
 
         def is_accepted():
-            connection = Connection(self.cluster.bootstrap, source="127.0.0.9")
+            connection = RawClient(self.cluster.bootstrap, source="127.0.0.9")
             try:
                 return bool(connection.versions())
             except (AssertionError, OSError):
@@ -266,13 +273,13 @@ class SingleNode(unittest.TestCase):
 
     def test_a_new_replica_is_created_in_the_log_directory_that_was_requested_in_advance(self):
         path = os.path.join(self.cluster.nodes[1].directory, "other")
-        self.connection.ask(
+        self.connection.call(
             "AlterReplicaLogDirs",
             2,
             Dirs=[{"Path": path, "Topics": [{"Name": self.topic, "Partitions": list(range(6))}]}],
         )
         self.create(6)
-        response = self.connection.ask(
+        response = self.connection.call(
             "DescribeLogDirs", 2, Topics=[{"Topic": self.topic, "Partitions": list(range(6))}]
         )
         counts = {

@@ -15,7 +15,8 @@ from kafka.record.memory_records import MemoryRecordsBuilder
 sys.path.insert(0, os.path.dirname(__file__))
 
 from group_case import GroupCase  # noqa: E402
-from wire import NO_TOPIC_ID, Connection, RequestSpec  # noqa: E402
+from raw_client import RawClient  # noqa: E402
+from request_specs import NO_TOPIC_ID, RequestSpec  # noqa: E402
 
 NONE, NOT_LEADER, LOADING, NOT_COORDINATOR, NOT_ENOUGH_REPLICAS = 0, 6, 14, 16, 19
 TOPIC_DENIED, INVALID_REQUEST = 29, 42
@@ -40,9 +41,9 @@ class TransactionProtocol(GroupCase):
         return self.call(node, request, metadata.MetadataResponse, 9).topics[0].error_code == NONE
 
     def call(self, node, request, response, version):
-        connection = Connection(f"127.0.0.1:{self.cluster.port(node)}")
+        connection = RawClient(self.cluster.port(node))
         try:
-            return connection.call(RequestSpec(type(request), response, lambda _: request, None), version)
+            return connection.call_spec(RequestSpec(type(request), response, lambda _: request, None), version)
         finally:
             connection.close()
 
@@ -254,13 +255,13 @@ class TransactionProtocol(GroupCase):
         """A request pipelined after EndTxn waits for the markers instead of failing with CONCURRENT_TRANSACTIONS."""
         self.begin()
         coordinator = self.coordinator()
-        connection = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
-        self.assertEqual(self.partition_error(connection.call(self.add_partitions_request(), 3)), NONE)
+        connection = RawClient(self.cluster.port(coordinator))
+        self.assertEqual(self.partition_error(connection.call_spec(self.add_partitions_request(), 3)), NONE)
         for commit in (True, False) * 10:
             questions = [(self.legacy_end_request(commit), 4), (self.add_partitions_request(), 3)]
             for spec, version in questions:
-                connection.send(spec, version)
-            ended, begun = [connection.receive(spec, version) for spec, version in questions]
+                connection.send_spec(spec, version)
+            ended, begun = [connection.receive_spec(spec, version) for spec, version in questions]
             self.assertEqual((ended.error_code, self.partition_error(begun)), (NONE, NONE))
         connection.close()
         self.assertEqual(self.end(version=4), NONE)
@@ -273,21 +274,25 @@ class TransactionProtocol(GroupCase):
         coordinator = self.coordinator()
         leader = self.cluster.leader(self.name, 0)
         other = next(node for node in self.cluster.nodes if node not in (coordinator, leader))
-        connection = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
-        self.assertEqual(self.partition_error(connection.call(self.add_partitions_request(), 3)), NONE)
+        connection = RawClient(self.cluster.port(coordinator))
+        self.assertEqual(self.partition_error(connection.call_spec(self.add_partitions_request(), 3)), NONE)
         self.cluster.nodes[other].kill()
         try:
             # The commit succeeds once the killed node has left the ISR of the coordinator's partition. By then it has
             # also left the ISR of the data partition.
-            self.assertEqual(connection.call(self.legacy_end_request(True), 4).error_code, NONE)
-            connection.send(self.add_partitions_request(), 3)
+            self.assertEqual(connection.call_spec(self.legacy_end_request(True), 4).error_code, NONE)
+            connection.send_spec(self.add_partitions_request(), 3)
             # A leader's request fails immediately, because the requests of other producers share its connection.
-            leaders = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
-            reported = leaders.call(self.leader_add_partitions_request(), 4).results_by_transaction[0].topic_results[0]
+            leaders = RawClient(self.cluster.port(coordinator))
+            reported = (
+                leaders.call_spec(self.leader_add_partitions_request(), 4).results_by_transaction[0].topic_results[0]
+            )
             self.assertEqual(reported.results_by_partition[0].partition_error_code, CONCURRENT)
             self.assertEqual(select.select([connection.socket], [], [], 0)[0], [])
             leaders.close()
-            self.assertEqual(self.partition_error(connection.receive(self.add_partitions_request(), 3)), CONCURRENT)
+            self.assertEqual(
+                self.partition_error(connection.receive_spec(self.add_partitions_request(), 3)), CONCURRENT
+            )
         finally:
             self.cluster.nodes[other].start()
             self.cluster.nodes[other].wait_ready()
@@ -310,19 +315,19 @@ class TransactionProtocol(GroupCase):
         coordinator = self.coordinator(leader)
         self.begin()
         self.begin()
-        former, present = [Connection(f"127.0.0.1:{self.cluster.port(leader)}") for _ in range(2)]
+        former, present = [RawClient(self.cluster.port(leader)) for _ in range(2)]
         self.cluster.nodes[coordinator].pause()
         try:
             questions = [self.one_record(b"zombie", self.epoch - 1), self.one_record(b"kept")]
-            former.send(questions[0], 12)
+            former.send_spec(questions[0], 12)
             # Give the leader time to send its verification request for the first batch.
             time.sleep(0.2)
-            present.send(questions[1], 12)
+            present.send_spec(questions[1], 12)
             time.sleep(0.2)
         finally:
             self.cluster.nodes[coordinator].resume()
-        self.assertEqual(self.error_of(former.receive(questions[0], 12)), BAD_EPOCH)
-        self.assertIn(self.error_of(present.receive(questions[1], 12)), (NONE, *RETRIABLE_ERRORS))
+        self.assertEqual(self.error_of(former.receive_spec(questions[0], 12)), BAD_EPOCH)
+        self.assertIn(self.error_of(present.receive_spec(questions[1], 12)), (NONE, *RETRIABLE_ERRORS))
         for connection in (former, present):
             connection.close()
 
@@ -333,16 +338,16 @@ class TransactionProtocol(GroupCase):
         self.add_partitions()
         self.assertEqual((self.produce(b"first", version=9), self.end(version=4)), (NONE, NONE))
         self.until(lambda: self.state(coordinator) == "CompleteCommit", "the transaction is complete")
-        connection = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
+        connection = RawClient(self.cluster.port(coordinator))
         self.cluster.nodes[coordinator].pause()
         try:
             self.until(lambda: self.coordinator() != coordinator, "another node is the coordinator")
             self.add_partitions()
             self.assertEqual(self.produce(b"second", version=9), NONE)
-            connection.send(self.legacy_end_request(True), 4)
+            connection.send_spec(self.legacy_end_request(True), 4)
         finally:
             self.cluster.nodes[coordinator].resume()
-        self.assertIn(connection.receive(self.legacy_end_request(True), 4).error_code, RETRIABLE_ERRORS)
+        self.assertIn(connection.receive_spec(self.legacy_end_request(True), 4).error_code, RETRIABLE_ERRORS)
         connection.close()
         self.assertEqual(self.end(version=4), NONE)
         self.assertEqual(self.read(2), [b"first", b"second"])
@@ -357,16 +362,16 @@ class TransactionProtocol(GroupCase):
         self.add_partitions()
         self.assertEqual((self.produce(b"before", version=9), self.end(version=4)), (NONE, NONE))
         self.add_partitions()
-        connection = Connection(f"127.0.0.1:{self.cluster.port(leader)}")
+        connection = RawClient(self.cluster.port(leader))
         first, second = self.one_record(b"first"), self.one_record(b"second", sequence=2)
         self.cluster.nodes[coordinator].kill()
         try:
             # The leader retries the verification for 100 ms, which is shorter than the coordinator failover.
-            connection.send(first, 9)
-            rejection = self.error_of(connection.receive(first, 9))
+            connection.send_spec(first, 9)
+            rejection = self.error_of(connection.receive_spec(first, 9))
             self.assertIn(rejection, RETRIABLE_ERRORS)
             self.add_partitions()
-            self.assertEqual(self.error_of(connection.call(second, 9)), rejection)
+            self.assertEqual(self.error_of(connection.call_spec(second, 9)), rejection)
             self.assertEqual([self.produce(value, version=9) for value in (b"first", b"second")], [NONE, NONE])
             self.assertEqual(self.end(version=4), NONE)
         finally:
@@ -378,8 +383,8 @@ class TransactionProtocol(GroupCase):
     def test_add_partitions_to_txn_rejects_internal_topics(self):
         self.begin()
         coordinator = self.coordinator()
-        connection = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
-        reply = connection.call(self.add_partitions_request("__transaction_state"), 3)
+        connection = RawClient(self.cluster.port(coordinator))
+        reply = connection.call_spec(self.add_partitions_request("__transaction_state"), 3)
         self.assertEqual(self.partition_error(reply), TOPIC_DENIED)
         connection.close()
 

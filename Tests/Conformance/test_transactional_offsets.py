@@ -15,7 +15,8 @@ import kafka.protocol.producer as producing
 sys.path.insert(0, os.path.dirname(__file__))
 
 from group_case import GroupCase  # noqa: E402
-from wire import Connection, RequestSpec  # noqa: E402
+from raw_client import RawClient  # noqa: E402
+from request_specs import RequestSpec  # noqa: E402
 
 NONE, UNKNOWN_TOPIC, NOT_LEADER, NOT_COORDINATOR, ILLEGAL_GENERATION = 0, 3, 6, 16, 22
 UNKNOWN_MEMBER, METADATA_TOO_LARGE, UNSTABLE, BAD_EPOCH, FENCED_COORDINATOR = 25, 12, 88, 47, 52
@@ -44,12 +45,12 @@ class TransactionalOffsets(GroupCase):
         self.producer = 1_000_000 + zlib.crc32(self.name.encode()) % 1_000_000
 
     def connect(self, node):
-        connection = Connection(f"127.0.0.1:{self.cluster.port(node)}")
+        connection = RawClient(self.cluster.port(node))
         self.addCleanup(connection.close)
         return connection
 
     def call(self, node, request, response, version):
-        return self.connect(node).call(RequestSpec(type(request), response, lambda _: request, None), version)
+        return self.connect(node).call_spec(RequestSpec(type(request), response, lambda _: request, None), version)
 
     def leader(self):
         """Waits for a running group coordinator and returns its node id. One node coordinates all groups."""

@@ -11,7 +11,8 @@ sys.path.insert(0, os.path.dirname(__file__))
 
 from cluster import run  # noqa: E402
 from group_case import GroupCase  # noqa: E402
-from wire import Connection, RequestSpec  # noqa: E402
+from raw_client import RawClient  # noqa: E402
+from request_specs import RequestSpec  # noqa: E402
 
 PARTITIONS = 3
 
@@ -232,10 +233,10 @@ class Transactions(GroupCase):
         found = []
 
         def is_ready_now():
-            connection = Connection(f"127.0.0.1:{self.live_port()}")
+            connection = RawClient(self.live_port())
             try:
                 request = metadata.FindCoordinatorRequest(key=name, key_type=1)
-                response = connection.call(
+                response = connection.call_spec(
                     RequestSpec(type(request), metadata.FindCoordinatorResponse, lambda _: request, None), 3
                 )
             finally:

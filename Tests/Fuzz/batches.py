@@ -8,6 +8,7 @@ import independent_codec as codec
 from kafka.record.util import calc_crc32c
 
 import mutation
+from raw_client import record_field, zigzag
 
 TRANSACTIONAL = 0x10
 HEADER_TYPES = {
@@ -21,14 +22,6 @@ HEADER_TYPES = {
     "sequence": "int32",
     "count": "int32",
 }
-
-
-def zigzag(value):
-    return codec.varint(value << 1 ^ value >> 63)
-
-
-def sized(data):
-    return zigzag(-1) if data is None else zigzag(len(data)) + data
 
 
 def compress(codec_id, data):
@@ -64,13 +57,13 @@ def record(rng, index, timestamp_delta, is_mutated):
         b"\0"
         + zigzag(timestamp_delta)
         + zigzag(offset_delta)
-        + sized(key)
-        + sized(value)
+        + record_field(key)
+        + record_field(value)
         + zigzag(header_count)
-        + sized(b"header")
-        + sized(None)
+        + record_field(b"header")
+        + record_field(None)
     )
-    return zigzag(len(body)) + body
+    return record_field(body)
 
 
 def build(rng, count=3, producer=(-1, -1), sequence=-1, attributes=0, is_mutated=False):

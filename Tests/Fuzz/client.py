@@ -1,16 +1,12 @@
 """A client that sends any API version, tracks unanswered requests and counts coverage."""
 
 import collections
-import select
-import socket
-import struct
 import time
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-import independent_codec as codec
-
 import schemas
+from raw_client import RawClient, decode, encode_request, sized
 from target import HANG_SECONDS, PASSWORD, Finding
 
 # These requests wait for other group members, so a missing response is not a hang.
@@ -42,52 +38,9 @@ class ApiCoverage:
     errors: set = field(default_factory=set)
 
 
-class Connection:
-    def __init__(self, port):
-        self.socket = socket.create_connection(("127.0.0.1", port), LOGIN_SECONDS)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.poller = select.poll()
-        self.poller.register(self.socket, select.POLLIN)
-        self.buffer = bytearray()
-
-    def send(self, api, version, value, client_id):
-        self.socket.sendall(sized(request_frame(api, version, value, client_id)))
-
-    def receive(self, seconds):
-        """The next frame, or None if it is incomplete after `seconds`. Raises OSError if the connection closes."""
-        deadline = time.monotonic() + seconds
-        while len(self.buffer) < 4 or len(self.buffer) < 4 + int.from_bytes(self.buffer[:4], "big"):
-            if not self.poller.poll(max(0, deadline - time.monotonic()) * 1000):
-                return None
-            data = self.socket.recv(1 << 20)
-            if not data:
-                raise ConnectionResetError("the server closed the connection")
-            self.buffer += data
-        frame, self.buffer = bytes(self.buffer[4:]), bytearray()
-        return frame
-
-    def close(self):
-        self.socket.close()
-
-
-def sized(frame):
-    return struct.pack(">i", len(frame)) + frame
-
-
-def request_frame(api, version, value, client_id="fuzz"):
-    message = schemas.request(api)
-    header = dict(RequestApiKey=message["key"], RequestApiVersion=version, CorrelationId=1, ClientId=client_id)
-    header_version = 2 if schemas.is_flexible(message, version) else 1
-    return codec.encode(schemas.MESSAGES["RequestHeader"], header, header_version) + codec.encode(
-        message, value, version
-    )
-
-
 def decode_response(api, version, frame):
-    message = schemas.response(api)
-    header_size = 5 if schemas.is_flexible(message, version) and api != "ApiVersions" else 4
     try:
-        return codec.decode(message, frame[header_size:], version)
+        return decode(api, version, frame)
     except AssertionError as error:
         raise Finding(f"malformed response: {api} v{version}", f"{error}\n{frame[:400].hex()}") from None
 
@@ -110,13 +63,13 @@ class Client:
 
     def connect(self, route):
         port = self.target.controller_port if route.is_controller else self.target.port
-        connection = Connection(port(route.node))
+        connection = RawClient(port(route.node), timeout=LOGIN_SECONDS)
         if self.target.is_secure and route.user is not None:
             token = f"\0{route.user}\0{PASSWORD}".encode()
             for api, value in ("SaslHandshake", {"Mechanism": "PLAIN"}), ("SaslAuthenticate", {"AuthBytes": token}):
                 try:
-                    connection.send(api, 1, value, "fuzz")
-                    if connection.receive(LOGIN_SECONDS) is None:
+                    connection.send(sized(encode_request(api, 1, value, "fuzz")))
+                    if connection.poll(LOGIN_SECONDS) is None:
                         raise TimeoutError(f"no response to {api}")
                 except OSError:
                     connection.close()
@@ -134,7 +87,7 @@ class Client:
         connection = self.connections.pop(route, None)
         try:
             connection = connection or self.connect(route)
-            connection.send(api, version, value, client_id)
+            connection.send(sized(encode_request(api, version, value, client_id)))
             counts.sent += 1
             counts.mutated += is_mutated
             counts.versions[route.is_controller, version] += 1
@@ -142,7 +95,7 @@ class Client:
                 entry[1] = "no response expected"
                 connection.close()
                 return None
-            frame = connection.receive(seconds)
+            frame = connection.poll(seconds)
         except OSError:
             if connection:
                 connection.close()
@@ -174,7 +127,7 @@ class Client:
         overdue = None
         for index, (connection, deadline, api, entry) in enumerate(waiting):
             try:
-                is_done = connection.receive(0) is not None
+                is_done = connection.poll(0) is not None
             except OSError:
                 is_done = True
             if not is_done and time.monotonic() > deadline:

@@ -8,8 +8,8 @@ import re
 
 import independent_codec as codec
 
-import client
 import schemas
+from raw_client import encode_request
 from session import require
 
 METADATA_TOPIC = "__cluster_metadata"
@@ -110,7 +110,7 @@ def envelope(s):
         call(
             "Envelope",
             ClientHostAddress=bytes([127, 0, 0, 1]),
-            RequestData=client.request_frame(api, version, s.mutator.struct(message, message["fields"], version)),
+            RequestData=encode_request(api, version, s.mutator.struct(message, message["fields"], version), "fuzz"),
             RequestPrincipal=bytes(2) + codec.encode(schemas.MESSAGES["DefaultPrincipalData"], principal, 0),
         )
 

@@ -22,6 +22,7 @@ import registry_conversations
 import schemas
 import telemetry_conversations
 from client import ApiCoverage, Client, Route
+from raw_client import API_NAMES
 from service_session import ServiceSession
 from service_target import ServiceClient, ServiceTarget
 from session import GROUP_KEY, SHARE_KEY, TRANSACTION_KEY, Abandoned, Session
@@ -124,7 +125,7 @@ class Round:
         for is_controller in False, True:
             listed = self.client.send(Route(1, is_controller, "admin"), "ApiVersions", 0, {}, HANG_SECONDS)
             for entry in listed["ApiKeys"]:
-                api = schemas.API_NAMES[entry["ApiKey"]]
+                api = API_NAMES[entry["ApiKey"]]
                 first = max(entry["MinVersion"], schemas.request(api)["versions"][0])
                 self.advertised[is_controller, api] = range(first, entry["MaxVersion"] + 1)
         self.run.advertised.update(self.advertised)

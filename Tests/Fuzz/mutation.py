@@ -5,6 +5,7 @@ import struct
 import independent_codec as codec
 
 import schemas
+from raw_client import is_flexible
 
 STRING_BYTES_MAX = 32_767
 # A lone surrogate is encoded as the byte 0xFF, which is not valid UTF-8.
@@ -133,7 +134,7 @@ class Mutator:
             # Repeated entries are one object, so a further change inside them would multiply the size again.
             if field["array"] and len(changed or []) > 100:
                 break
-        if schemas.is_flexible(message, version) and self.rng.random() < 0.02:
+        if is_flexible(message, version) and self.rng.random() < 0.02:
             value["_unknown"] = [(self.rng.choice([100, 2**31 - 1, 2**32 - 1]), self.bytes(b""))]
 
     def amplify(self, message, slots, version):

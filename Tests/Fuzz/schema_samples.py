@@ -7,6 +7,7 @@ import re
 from typing import NamedTuple
 
 import fastavro
+import independent_codec as codec
 from google.protobuf import descriptor_pb2
 
 import avro_generator
@@ -173,8 +174,7 @@ def protobuf(rng):
 
 
 def varint(number):
-    number %= 1 << 64
-    return bytes([number]) if number < 0x80 else bytes([number & 0x7F | 0x80]) + varint(number >> 7)
+    return codec.varint(number % (1 << 64))
 
 
 def protobuf_fields(rng, depth):

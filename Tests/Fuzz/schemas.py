@@ -2,10 +2,7 @@
 
 import independent_codec as codec
 
-MESSAGES = codec.load()
-API_NAMES = {
-    message["key"]: name.removesuffix("Request") for name, message in MESSAGES.items() if message["kind"] == "request"
-}
+from raw_client import MESSAGES
 
 
 def request(api):
@@ -14,10 +11,6 @@ def request(api):
 
 def response(api):
     return MESSAGES[api + "Response"]
-
-
-def is_flexible(message, version):
-    return message["flexible"] is not None and version >= message["flexible"]
 
 
 def members(message, field):

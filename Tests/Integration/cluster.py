@@ -66,23 +66,6 @@ def child_processes(pid):
     return children
 
 
-def crc32c(data):
-    """The checksum of batches (CRC-32C)."""
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
-    return crc ^ 0xFFFFFFFF
-
-
-def batch(records, count, attributes=0, producer=-1, sequence=-1):
-    """Builds a record batch with its checksum from `count` encoded records. `attributes` selects the codec."""
-    body = struct.pack(">hiqqqhii", attributes, count - 1, 1, 1, producer, min(producer, 0), sequence, count)
-    body += records
-    return struct.pack(">qiibI", 0, len(body) + 9, -1, 2, crc32c(body)) + body
-
-
 class Node:
     """One server process."""
 

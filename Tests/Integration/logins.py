@@ -3,13 +3,12 @@
 import base64
 import json
 import os
-import socket
-import struct
 import subprocess
 import time
 
 from certificates import Certificates
-from cluster import Cluster, decode_binary, decode_binary_at, run
+from cluster import Cluster, run
+from raw_client import RawClient
 
 PACKAGE = "org.apache.kafka.common.security"
 # The user name and password with which nodes authenticate to each other.
@@ -35,18 +34,12 @@ def in_base64(data):
 
 def sasl_exchange(port, mechanism, token):
     """Sends one SASL token, acknowledges an error challenge if there is one, and returns the final error code."""
-    with socket.create_connection(("localhost", port), timeout=60) as connection, connection.makefile("rb") as stream:
-
-        def call(key, version, body):
-            request = struct.pack(">hhih", key, version, 1, 0) + body
-            connection.sendall(struct.pack(">i", len(request)) + request)
-            return stream.read(decode_binary(">i", stream.read(4))[0])[4:]
-
-        call(17, 1, struct.pack(">h", len(mechanism)) + mechanism.encode())
-        response = call(36, 0, struct.pack(">i", len(token)) + token)
-        if response.startswith(b"\0\0") and b"invalid_token" in response:
-            response = call(36, 0, struct.pack(">ib", 1, 1))
-        return decode_binary_at(">h", response)[0]
+    with RawClient(f"localhost:{port}", timeout=60) as client:
+        client.call("SaslHandshake", 1, Mechanism=mechanism)
+        response = client.call("SaslAuthenticate", 0, AuthBytes=token)
+        if response["ErrorCode"] == 0 and b"invalid_token" in response["AuthBytes"]:
+            response = client.call("SaslAuthenticate", 0, AuthBytes=b"\1")
+        return response["ErrorCode"]
 
 
 class TokenIssuer:

@@ -20,7 +20,8 @@ import unittest
 
 from confluent_kafka import Producer
 
-from cluster import BINARY, Cluster, crc32c, many_descriptors, run
+from cluster import BINARY, Cluster, many_descriptors, run
+from raw_client import crc32c, request_header, sized
 
 # The node logs a peer's error once per ten seconds for each error kind and host, so each test uses its own source
 # address. All of 127/8 is loopback.
@@ -111,18 +112,18 @@ class MalformedInput(BadInputCase):
         for size in (1, 4, 8, 14, 100, 5000):
             # Use a valid length prefix, so that only the request itself is malformed.
             body = rng.randbytes(size)
-            self.assertEqual(self.refused(GARBAGE, struct.pack(">i", size) + body), b"")
+            self.assertEqual(self.refused(GARBAGE, sized(body)), b"")
         self.one_line(GARBAGE, "requestRejected")
 
     def test_random_request_bodies_for_every_api_do_not_crash_or_hang_the_broker(self):
         rng = random.Random(2)
         for key in range(0, 83):
             for version in (0, 3, 9, 12):
-                header = struct.pack(">hhih", key, version, 7, -1) + b"\0"
+                header = request_header(key, version, flexible=True, client_id=None)
                 body = header + rng.randbytes(60)
                 with contextlib.closing(self.connect(VERSION)) as peer:
                     peer.settimeout(10)
-                    peer.sendall(struct.pack(">i", len(body)) + body)
+                    peer.sendall(sized(body))
                     try:
                         peer.shutdown(socket.SHUT_WR)
                         peer.recv(4)

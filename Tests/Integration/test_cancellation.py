@@ -11,10 +11,10 @@ import unittest
 from confluent_kafka import Producer
 
 from databases import eventually
+from raw_client import zigzag
 from schema_registry import registry_port
 from standalone_worker import StandaloneWorker
 from test_child_process import ChildProcessTest
-from test_console_limits import zigzag
 
 NULLS = json.dumps({"type": "array", "items": "null"})
 

@@ -9,15 +9,11 @@ import os
 import socket
 import struct
 import subprocess
-import sys
 import threading
 import unittest
 
-from cluster import BINARY, Cluster, batch, decode_binary_at, run
-
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Conformance"))
-
-from raw_client import MESSAGES, RawClient, codec, record, until, zigzag  # noqa: E402
+from cluster import BINARY, Cluster, decode_binary_at, run
+from raw_client import MESSAGES, RawClient, batch, codec, compact_string, read_frame, record, sized, until
 
 CONTROL, KRAFT_VERSION = 0x20, 5
 TOPIC, REMOVE_TOPIC, CONFIG, FEATURE_LEVEL, ZK_MIGRATION = 2, 9, 4, 12, 21
@@ -36,12 +32,7 @@ def fingerprint(directory):
 
 
 def keyed_record(key, value):
-    body = b"\0\0\0" + zigzag(len(key)) + key + zigzag(len(value)) + value + b"\0"
-    return zigzag(len(body)) + body
-
-
-def compact(text):
-    return codec.varint(len(text) + 1) + text.encode()
+    return record(value, key)
 
 
 def metadata_record(kind, body, version=0):
@@ -49,11 +40,13 @@ def metadata_record(kind, body, version=0):
 
 
 def feature(name, level):
-    return metadata_record(FEATURE_LEVEL, compact(name) + struct.pack(">h", level))
+    return metadata_record(FEATURE_LEVEL, compact_string(name) + struct.pack(">h", level))
 
 
 def tiering(topic, value):
-    return metadata_record(CONFIG, b"\2" + compact(topic) + compact("remote.storage.enable") + compact(value))
+    return metadata_record(
+        CONFIG, b"\2" + compact_string(topic) + compact_string("remote.storage.enable") + compact_string(value)
+    )
 
 
 def read_batches(path):
@@ -107,7 +100,7 @@ class UnsupportedDirectories(NodeCase):
     def setUp(self):
         super().setUp()
         self.cluster.start(60)
-        client = RawClient(self.node.port)
+        client = RawClient(self.node.port, timeout=120)
         self.addCleanup(client.close)
         client.create_topic("orders")
         client.produce("orders", [(0, batch(record(b"v"), 1))])
@@ -145,7 +138,7 @@ class UnsupportedDirectories(NodeCase):
             (feature("future.version", 1), 0, "future.version is 1", "lacks that feature"),
             (kraft_version, CONTROL, "kraft.version is 2"),
             (metadata_record(99, b""), 0, "unknown type or version", "type 99"),
-            (metadata_record(TOPIC, compact("t") + TOPIC_ID, version=7), 0, "unknown type or version", "7"),
+            (metadata_record(TOPIC, compact_string("t") + TOPIC_ID, version=7), 0, "unknown type or version", "7"),
             (metadata_record(ZK_MIGRATION, b"\1"), 0, "migrating from ZooKeeper", "Kafka 3.9"),
             (tiering("orders", "true"), 0, "tiered topics (orders)", "remote.storage.enable"),
         ):
@@ -170,7 +163,7 @@ class UnsupportedDirectories(NodeCase):
             metadata_record(ZK_MIGRATION, b"\3"),
             tiering("orders", "true"),
             tiering("orders", "false"),
-            metadata_record(TOPIC, compact("gone") + TOPIC_ID),
+            metadata_record(TOPIC, compact_string("gone") + TOPIC_ID),
             tiering("gone", "true"),
             metadata_record(REMOVE_TOPIC, TOPIC_ID),
         )
@@ -199,7 +192,7 @@ class UnsupportedDirectories(NodeCase):
         unknown = keyed_record(struct.pack(">h", 999) + b"future", b"\0\0value")
         append(self.offsets, unknown)
         self.assert_starts()
-        client = RawClient(self.node.port)
+        client = RawClient(self.node.port, timeout=120)
         self.addCleanup(client.close)
         until(lambda: self.commit(client) == 0, "the coordinator has loaded the partition")
         self.assertIn(unknown, b"".join(read_batches(self.offsets)))
@@ -250,7 +243,7 @@ class UnsupportedClusters(NodeCase):
         def respond():
             connection, _ = self.listener.accept()
             with connection:
-                version, correlation = decode_binary_at(">hi", connection.recv(4096), 6)
+                version, correlation = decode_binary_at(">hi", read_frame(connection), 2)
                 body = struct.pack(">i", correlation) + codec.encode(
                     MESSAGES["ApiVersionsResponse"],
                     {
@@ -263,7 +256,7 @@ class UnsupportedClusters(NodeCase):
                     },
                     version,
                 )
-                connection.sendall(struct.pack(">i", len(body)) + body)
+                connection.sendall(sized(body))
                 connection.recv(4096)
 
         threading.Thread(target=respond, daemon=True).start()

@@ -7,7 +7,6 @@ import io
 import json
 import os
 import random
-import socket
 import struct
 import tempfile
 import threading
@@ -22,6 +21,7 @@ from confluent_kafka.admin import AdminClient
 from cluster import PORT_BASE, Cluster, run
 from console_client import ConsoleClient, code, start_console
 from databases import eventually
+from raw_client import RawClient, string
 from standalone_worker import StandaloneWorker
 
 SMALL_INTERNAL_TOPICS = {
@@ -275,25 +275,27 @@ class Resources(SingleNodeCase):
     def test_assigned_partitions_that_do_not_exist_are_not_listed_as_offsets(self):
         self.fill("forged", 1)
         self.commit("forged", "forged", [0])
-        connection = self.enterContext(socket.create_connection(("127.0.0.1", self.cluster.port(1)), 90))
-        responses = self.enterContext(connection.makefile("rb"))
-
-        def sized(data, size=">h"):
-            return struct.pack(size, len(data)) + data
-
-        def request(key, body):
-            connection.sendall(sized(struct.pack(">hhih", key, 0, 0, 0) + sized(b"forged") + body, ">i"))
-            return responses.read(int.from_bytes(responses.read(4)))[4:]
-
-        # JoinGroup and SyncGroup, version 0. The only member is the leader.
-        one = struct.pack(">i", 1)
-        joined = request(
-            11, struct.pack(">ih", 10_000, 0) + sized(b"consumer") + one + sized(b"r") + sized(bytes(10), ">i")
+        client = self.enterContext(RawClient(self.cluster.port(1), timeout=90))
+        # The only member is the leader.
+        joined = client.call(
+            "JoinGroup",
+            0,
+            GroupId="forged",
+            SessionTimeoutMs=10_000,
+            ProtocolType="consumer",
+            Protocols=[{"Name": "r", "Metadata": bytes(10)}],
         )
-        member = joined[9 : 11 + int.from_bytes(joined[9:11])]
         numbers = struct.pack(">4i", 3, -1, 0, 1)
-        assignment = struct.pack(">hi", 0, 2) + sized(b"forged") + numbers + sized(b"x" * 250) + numbers + bytes(4)
-        self.assertEqual(request(14, joined[2:6] + member + one + member + sized(assignment, ">i"))[:2], bytes(2))
+        assignment = struct.pack(">hi", 0, 2) + string("forged") + numbers + string("x" * 250) + numbers + bytes(4)
+        synced = client.call(
+            "SyncGroup",
+            0,
+            GroupId="forged",
+            GenerationId=joined["GenerationId"],
+            MemberId=joined["MemberId"],
+            Assignments=[{"MemberId": joined["MemberId"], "Assignment": assignment}],
+        )
+        self.assertEqual(synced["ErrorCode"], 0)
         group = self.console.wait("group", lambda group: group["members"], id="forged")
         self.assertEqual([entry["topic"] for entry in group["members"][0]["partitions"]], ["forged"])
         self.assertEqual([(entry["topic"], entry["partition"]) for entry in group["offsets"]], [("forged", 0)])

@@ -15,18 +15,12 @@ from confluent_kafka import Producer
 from cluster import PORT_BASE, ROOT, Cluster, many_descriptors
 from console_client import ConsoleClient, code
 from databases import eventually
+from raw_client import zigzag
 
 MIB = 2**20
 REGISTRY = f"http://127.0.0.1:{PORT_BASE + 61}"
 # Unicode normalization of this text takes quadratic time, because its combining marks are in the wrong order.
 MARKS = "a" + "\u0301" * 9_000 + "\u0316" * 9_000
-
-
-def zigzag(number):
-    number, encoded = number * 2, b""
-    while number > 127:
-        number, encoded = number >> 7, encoded + bytes([number & 127 | 128])
-    return encoded + bytes([number])
 
 
 class Limits(unittest.TestCase):

@@ -2,7 +2,6 @@
 
 import collections
 import os
-import socket
 import struct
 import time
 import unittest
@@ -12,6 +11,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from cluster import Cluster, decode_binary, run
 from metrics_page import TIMEOUT, MetricsTestCase, select
+from raw_client import RawClient, commit_fields, frame
 
 LAG, SECONDS, DROPPED = "kafka_consumergroup_lag", "martlet_consumergroup_lag_seconds", "martlet_metrics_dropped_series"
 SETTINGS = {
@@ -29,13 +29,6 @@ def duplicates(samples):
         if name.startswith(("kafka_broker", "kafka_topic_", "kafka_consumergroup_", SECONDS))
     )
     return [series for series, count in counts.items() if count > 1]
-
-
-def exchange(connection, request):
-    """Sends a request frame and returns the response frame."""
-    connection.sendall(struct.pack(">i", len(request)) + request)
-    (size,) = decode_binary(">i", connection.recv(4, socket.MSG_WAITALL))
-    return connection.recv(size, socket.MSG_WAITALL)
 
 
 class LagTestCase(MetricsTestCase):
@@ -136,27 +129,18 @@ class Lag(LagTestCase):
         self.cluster.create_topic("probed", 1)
         self.produce("probed", 0, [0])
 
-        def look_up(field, size):
-            """Sends ListOffsets v6 with the tagged field 0x4d54, and returns the response."""
-            body = (
-                struct.pack(">hhih", 2, 6, 0, -1)
-                + b"\0"
-                + struct.pack(">ib", -1, 0)
-                + b"\2\7probed\2"
-                + struct.pack(">iiq", 0, -1, -1)
-                + b"\1\xd4\x9a\1"
-                + size
-                + field
-                + b"\0\0"
-            )
-            return exchange(connection, body)
+        def look_up(field):
+            """Sends ListOffsets v6 with the tagged field 0x4d54, and returns the undecoded response."""
+            partition = {"PartitionIndex": 0, "Timestamp": -1, "_unknown": [(0x4D54, field)]}
+            topics = [{"Name": "probed", "Partitions": [partition]}]
+            return client.exchange(frame("ListOffsets", 6, ReplicaId=-1, Topics=topics))
 
-        with socket.create_connection(("127.0.0.1", self.cluster.port(self.cluster.leader("probed", 0)))) as connection:
-            response = look_up(struct.pack(">qqq", -(2**63), 0, 2**63 - 1) + b"odd", b"\x1b")
+        with RawClient(self.cluster.port(self.cluster.leader("probed", 0)), timeout=TIMEOUT) as client:
+            response = look_up(struct.pack(">qqq", -(2**63), 0, 2**63 - 1) + b"odd")
             below, first, beyond = decode_binary(">qqq", response[-26:-2])
             self.assertEqual((below, beyond), (first, -2))
             self.assertAlmostEqual(first / 1000, time.time(), delta=TIMEOUT)
-            self.assertEqual(len(look_up(bytes(2**21), b"\x80\x80\x80\1")) // 1000, 20_000 * 8 // 1000)
+            self.assertEqual(len(look_up(bytes(2**21))) // 1000, 20_000 * 8 // 1000)
 
     def test_each_series_of_kafka_exporter_comes_from_one_broker(self):
         self.cluster.create_topic("single", 3)
@@ -314,22 +298,9 @@ class Scale(LagTestCase):
 
     def commit_to_coordinator(self, group, topic, connections):
         """Commits offset 0 for ten partitions with OffsetCommit v2. A client for each group would be too slow."""
-
-        def text(value):
-            return struct.pack(">h", len(value)) + value.encode()
-
-        body = (
-            struct.pack(">hhi", 8, 2, 0)
-            + text("test")
-            + text(group)
-            + struct.pack(">i", -1)
-            + text("")
-            + struct.pack(">qi", -1, 1)
-            + text(topic)
-            + struct.pack(">i", 10)
-            + b"".join(struct.pack(">iq", partition, 0) + text("") for partition in range(10))
-        )
-        self.assertIn(b"\0\0", [exchange(connection, body)[-2:] for connection in connections])
+        fields = commit_fields(group, topic, dict.fromkeys(range(10), 0))
+        responses = [connection.call("OffsetCommit", 2, **fields) for connection in connections]
+        self.assertIn(0, [response["Topics"][0]["Partitions"][-1]["ErrorCode"] for response in responses])
 
     def test_every_group_is_reported_when_each_lags_in_ten_partitions_of_its_own(self):
         self.cluster = Cluster(3, **SETTINGS, log_flush_before_ack="false")
@@ -346,7 +317,7 @@ class Scale(LagTestCase):
                 producer.produce(topic, b"record", partition=partition)
         self.assertEqual(producer.flush(5 * TIMEOUT), 0)
         self.commit("first", topics[0], [0])
-        connections = [socket.create_connection(("127.0.0.1", node.port)) for node in self.cluster.nodes.values()]
+        connections = [RawClient(node.port, timeout=TIMEOUT) for node in self.cluster.nodes.values()]
         for connection in connections:
             self.addCleanup(connection.close)
         for topic in topics:

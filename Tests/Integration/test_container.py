@@ -19,6 +19,7 @@ import urllib.request
 
 from cluster import BINARY, PORT_BASE, decode_binary, decode_binary_at, run
 from databases import eventually
+from raw_client import frame
 
 PORT = PORT_BASE + 60
 
@@ -205,7 +206,7 @@ class Container(unittest.TestCase):
         self.assertEqual(run("topics", *self.as_user("user", "bitnami"), "--list", check=False).returncode, 1)
         # The broker closes an anonymous connection that sends a Metadata request.
         with socket.create_connection(("127.0.0.1", PORT), timeout=30) as anonymous:
-            anonymous.sendall(struct.pack(">ihhihi", 14, 3, 1, 0, -1, -1))
+            anonymous.sendall(frame("Metadata", 1, client_id=None, Topics=None))
             self.assertEqual(anonymous.recv(4), b"")
 
     def test_startup_topics_are_created_although_the_advertised_address_is_unreachable(self):

@@ -14,7 +14,8 @@ import unittest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
 from checker import read_all
-from cluster import Cluster, crc32c, decode_binary, run
+from cluster import Cluster, decode_binary, run
+from raw_client import crc32c
 
 MIB = 1 << 20
 

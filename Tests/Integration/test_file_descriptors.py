@@ -5,7 +5,6 @@ import json
 import os
 import resource
 import socket
-import struct
 import tempfile
 import time
 import unittest
@@ -13,7 +12,8 @@ import unittest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from checker import read_all
-from cluster import Cluster, batch, decode_binary_at, many_descriptors, run
+from cluster import Cluster, many_descriptors, run
+from raw_client import RawClient, batch
 
 PARTITIONS = 300
 # One file descriptor per log, plus some spare.
@@ -189,15 +189,10 @@ class FileDescriptors(unittest.TestCase):
         self.start(ENOUGH)
         self.send([{"value": b"first", "partition": 0}])
         address, pid = ("127.0.0.1", self.node.port), self.node.process.pid
-        connection = self.enterContext(socket.create_connection(address, timeout=30))
-        responses = self.enterContext(connection.makefile("rb"))
-        records = batch(b"\x0c\0\0\0\1\1\0", 1)
+        client = self.enterContext(RawClient(self.node.port, timeout=30))
 
         def error_of_produce(version):
-            request = struct.pack(">hhih", 0, version, 1, -1) + struct.pack(">hhi", -1, 1, 30_000)
-            request += struct.pack(">ih4siii", 1, 4, b"many", 1, 0, len(records)) + records
-            connection.sendall(struct.pack(">i", len(request)) + request)
-            return decode_binary_at(">h", responses.read(int.from_bytes(responses.read(4))), 22)[0]
+            return client.produce("many", [(0, batch(b"\x0c\0\0\0\1\1\0", 1))], version, acks=1)[0]["ErrorCode"]
 
         self.assertEqual(error_of_produce(3), 0)
         resource.prlimit(pid, resource.RLIMIT_NOFILE, (len(os.listdir(f"/proc/{pid}/fd")) + 8, ENOUGH))

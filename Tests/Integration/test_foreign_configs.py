@@ -3,15 +3,18 @@
 import glob
 import unittest
 
-from cluster import batch, run
-from test_compatibility_check import CONFIG, NodeCase, RawClient, append, compact, metadata_record, record, until
+from cluster import run
+from raw_client import RawClient, batch, compact_string, record, until
+from test_compatibility_check import CONFIG, NodeCase, append, metadata_record
 
 TOPIC, BROKER, GROUP = 2, 4, 32
 INVALID_CONFIG = 40
 
 
 def config(kind, resource, name, value):
-    return metadata_record(CONFIG, bytes([kind]) + compact(resource) + compact(name) + compact(value))
+    return metadata_record(
+        CONFIG, bytes([kind]) + compact_string(resource) + compact_string(name) + compact_string(value)
+    )
 
 
 class ForeignConfigs(NodeCase):
@@ -31,7 +34,7 @@ class ForeignConfigs(NodeCase):
         self.connect()
 
     def connect(self):
-        self.client = RawClient(self.node.port)
+        self.client = RawClient(self.node.port, timeout=120)
         self.addCleanup(self.client.close)
 
     def produce(self):

@@ -5,7 +5,6 @@ import glob
 import json
 import os
 import shutil
-import socket
 import struct
 import subprocess
 import time
@@ -14,43 +13,14 @@ import unittest
 from confluent_kafka import Producer
 
 from checker import Load, check, read_all
-from cluster import Cluster, decode_binary, decode_binary_at, run
+from cluster import Cluster, run
 from compacted import KeyedLoad, newest_on_disk
+from raw_client import RawClient
 from test_disk import SKIP_REASON, SmallDisk
 
 # ext4's FS_IOC_SHUTDOWN ioctl. All later reads and writes fail, as if the disk had been removed.
 SHUTDOWN = 0x8004587D
 NO_LOG_FLUSH = 2
-
-
-class Connection:
-    """A connection that sends and receives raw Kafka protocol frames."""
-
-    def __init__(self, host, port):
-        self.socket = socket.create_connection((host, port), timeout=20)
-
-    def ask(self, api, version, body):
-        """Sends a request with header version 1, and returns the response bytes after the correlation ID."""
-        header = struct.pack(">hhi", api, version, 1) + text("test")
-        self.socket.sendall(struct.pack(">i", len(header) + len(body)) + header + body)
-        size = decode_binary(">i", self.read(4))[0]
-        return self.read(size)[4:]
-
-    def read(self, count):
-        found = b""
-        while len(found) < count:
-            more = self.socket.recv(count - len(found))
-            if not more:
-                raise AssertionError("the node closed the connection")
-            found += more
-        return found
-
-    def close(self):
-        self.socket.close()
-
-
-def text(value):
-    return struct.pack(">h", len(value)) + value.encode()
 
 
 class FailingDisk(SmallDisk):
@@ -135,20 +105,10 @@ class Directories(unittest.TestCase):
 
     def alter(self, path, topic, *partitions):
         """Sends AlterReplicaLogDirs to node 1, and returns the error code of each partition."""
-        connection = Connection("127.0.0.1", self.node.port)
-        try:
-            body = struct.pack(">i", 1) + text(path) + struct.pack(">i", 1) + text(topic)
-            body += struct.pack(f">i{len(partitions)}i", len(partitions), *partitions)
-            response = connection.ask(34, 1, body)
-        finally:
-            connection.close()
-        # The response holds the throttle time, one topic name, and then each partition's index and error code.
-        start = 4 + 4 + 2 + len(topic) + 4
-        found = {}
-        for index in range(len(partitions)):
-            number, error = decode_binary_at(">ih", response, start + 6 * index)
-            found[number] = error
-        return found
+        with RawClient(self.node.port, timeout=20) as client:
+            directory = {"Path": path, "Topics": [{"Name": topic, "Partitions": partitions}]}
+            (result,) = client.call("AlterReplicaLogDirs", 1, Dirs=[directory])["Results"]
+        return {partition["PartitionIndex"]: partition["ErrorCode"] for partition in result["Partitions"]}
 
     def wait_until(self, what, condition, timeout=30):
         deadline = time.monotonic() + timeout

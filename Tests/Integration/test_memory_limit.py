@@ -13,8 +13,9 @@ import unittest
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from cluster import Cluster, batch, decode_binary, decode_binary_at, many_descriptors, run
+from cluster import Cluster, many_descriptors, run
 from databases import eventually
+from raw_client import batch, decode, frame, produce_fields, read_frame, record
 
 MIB = 1 << 20
 LIMIT = 128 * MIB
@@ -29,73 +30,40 @@ CONNECTIONS_MAX = 1024 if IS_CGROUP_V1 else 341
 UNDER_REPLICATED = "kafka_server_replicamanager_underreplicatedpartitions"
 
 
-def string(text):
-    return struct.pack(">h", len(text)) + text
-
-
-def request(key, version, body, client=b"test"):
-    frame = struct.pack(">hhi", key, version, 1) + string(client) + body
-    return struct.pack(">i", len(frame)) + frame
-
-
 def fetch(replica=-1, wait_ms=0, min_bytes=0, offset=None):
     """A Fetch request of version 4 for partition 0 of topic t from `offset`, or for no partition."""
-    topics = (
-        struct.pack(">i", 0)
-        if offset is None
-        else (struct.pack(">i", 1) + string(b"t") + struct.pack(">iiqi", 1, 0, offset, 50 * MIB))
-    )
-    return request(1, 4, struct.pack(">iiiib", replica, wait_ms, min_bytes, 50 * MIB, 0) + topics)
+    partition = {"Partition": 0, "FetchOffset": offset, "PartitionMaxBytes": 50 * MIB}
+    topics = [] if offset is None else [{"Topic": "t", "Partitions": [partition]}]
+    return frame("Fetch", 4, ReplicaId=replica, MaxWaitMs=wait_ms, MinBytes=min_bytes, MaxBytes=50 * MIB, Topics=topics)
 
 
 def produce(records):
-    body = struct.pack(">hhii", -1, -1, 30000, 1) + string(b"t") + struct.pack(">iii", 1, 0, len(records)) + records
-    return request(0, 7, body)
+    return frame("Produce", 7, **produce_fields("t", [(0, records)]))
 
 
-def create_topics(*topics):
+def create_topics(*topics, validate_only=False):
     """A CreateTopics request of version 2 for pairs of a name and a partition count, with one replica."""
-    entries = b"".join(string(name) + struct.pack(">ihii", partitions, 1, 0, 0) for name, partitions in topics)
-    return request(19, 2, struct.pack(">i", len(topics)) + entries + struct.pack(">ib", 60000, 0))
+    entries = [{"Name": name, "NumPartitions": partitions, "ReplicationFactor": 1} for name, partitions in topics]
+    return frame("CreateTopics", 2, Topics=entries, TimeoutMs=60000, ValidateOnly=validate_only)
 
 
 def create_partitions(name, count):
-    return request(37, 0, struct.pack(">i", 1) + string(name) + struct.pack(">iiib", count, -1, 60000, 0))
+    return frame("CreatePartitions", 0, Topics=[{"Name": name, "Count": count, "Assignments": None}], TimeoutMs=60000)
 
 
 def first_topic_error(response):
     """Returns the error code of the first topic in the response to `create_topics` or `create_partitions`."""
-    return decode_binary_at(">h", response, 14 + decode_binary_at(">h", response, 12)[0])[0]
+    # Both responses have the same layout in these versions.
+    return decode("CreateTopics", 2, response)["Topics"][0]["ErrorCode"]
 
 
 def produce_as(producer, sequence):
     """A Produce request with one record from an idempotent producer."""
-    return produce(batch(b"\x0e\0\0\0\1\2x\0", 1, producer=producer, sequence=sequence))
+    return produce(batch(record(b"x"), 1, producer=producer, sequence=sequence))
 
 
 def produce_error(connection):
-    return decode_binary_at(">h", receive(connection), 19)[0]
-
-
-def varint(number):
-    number, encoded = number << 1, b""
-    while number > 127:
-        encoded, number = encoded + bytes([number & 127 | 128]), number >> 7
-    return encoded + bytes([number])
-
-
-def receive(connection):
-    """Returns the next response, or None if the node has closed the connection."""
-
-    def read(count):
-        data = b""
-        while len(data) < count and (part := connection.recv(count - len(data))):
-            data += part
-        return data if len(data) == count else None
-
-    with contextlib.suppress(ConnectionError):
-        prefix = read(4)
-        return prefix and read(decode_binary(">i", prefix)[0])
+    return decode("Produce", 7, read_frame(connection))["Responses"][0]["PartitionResponses"][0]["ErrorCode"]
 
 
 def write(bootstrap, count, size):
@@ -220,8 +188,9 @@ class SmallContainer(MemoryCase):
     def test_requests_with_many_entries_and_unread_responses_stay_within_the_limit(self):
         self.start()
         for entries in (2_000, 24_000, 240_000):
-            names = b"".join(string(b"%d" % number) for number in range(entries))
-            self.flood(self.connect(100), request(3, 4, struct.pack(">i", entries) + names + b"\0") * 10, 3)
+            topics = [{"Name": str(number)} for number in range(entries)]
+            request = frame("Metadata", 4, Topics=topics, AllowAutoTopicCreation=False)
+            self.flood(self.connect(100), request * 10, 3)
         self.assert_survives()
 
     def test_slow_consumers_of_records_on_disk_stay_within_the_limit(self):
@@ -242,40 +211,38 @@ class SmallContainer(MemoryCase):
         self.addCleanup(consumer.close)
         consumer.assign([TopicPartition("t", 0, 0)])
         records = [consumer.poll(120) for _ in range(200)]
-        self.assertEqual([(record.error(), record.offset()) for record in records], [(None, n) for n in range(200)])
+        self.assertEqual([(message.error(), message.offset()) for message in records], [(None, n) for n in range(200)])
         self.assert_survives()
 
     def test_a_batch_that_decompresses_beyond_the_limit_is_rejected_as_too_large(self):
         self.start()
         for size, error in ((7 * MIB, 0), (200 * MIB, 10)):
-            body = b"\0\0\0\1" + varint(size) + bytes(size) + b"\0"
-            message = produce(batch(gzip.compress(varint(len(body)) + body), 1, attributes=1))
+            message = produce(batch(gzip.compress(record(bytes(size))), 1, attributes=1))
             for connection in self.connect(8, message):
                 self.assertEqual(produce_error(connection), error)
         self.assert_survives()
 
     def fill_memory_with_groups(self):
         """Joins new groups until the node closes the connection, and returns the number of groups."""
-        [connection] = self.connect(1, request(10, 0, string(b"g")))
-        receive(connection)
+        [connection] = self.connect(1, frame("FindCoordinator", 0, Key="g"))
+        read_frame(connection)
 
         def join(number):
             """Joins a new group with 900 kB of metadata. Returns None if the node closes the connection."""
-            protocols = struct.pack(">i", 1) + string(b"range") + struct.pack(">i", 900_000) + bytes(900_000)
             connection.sendall(
-                request(
-                    11,
+                frame(
+                    "JoinGroup",
                     1,
-                    string(b"g%d" % number)
-                    + struct.pack(">ii", 600000, 600000)
-                    + string(b"")
-                    + string(b"consumer")
-                    + protocols,
+                    GroupId=f"g{number}",
+                    SessionTimeoutMs=600000,
+                    RebalanceTimeoutMs=600000,
+                    ProtocolType="consumer",
+                    Protocols=[{"Name": "range", "Metadata": bytes(900_000)}],
                 )
             )
-            return receive(connection)
+            return read_frame(connection)
 
-        eventually(lambda: join(0)[4:6] == b"\0\0", "the group coordinator")
+        eventually(lambda: decode("JoinGroup", 1, join(0))["ErrorCode"] == 0, "the group coordinator")
         return next(number for number in range(1, 300) if not join(number))
 
     def test_new_group_members_are_rejected_near_the_limit_while_records_are_still_accepted(self):
@@ -295,30 +262,30 @@ class SmallContainer(MemoryCase):
 
     def test_partitions_that_cannot_fit_are_rejected_also_if_the_requests_are_pipelined(self):
         self.start()
-        [connection] = self.connect(1, create_topics((b"large", 9000), (b"small", 1)) + create_partitions(b"t", 9000))
-        for response in receive(connection), receive(connection):
+        [connection] = self.connect(1, create_topics(("large", 9000), ("small", 1)) + create_partitions("t", 9000))
+        for response in read_frame(connection), read_frame(connection):
             self.assertEqual(first_topic_error(response), POLICY_VIOLATION)
             self.assertIn(b"raise the memory limit", response)
-        connection.sendall(b"".join(create_topics((b"t%d" % number, 1200)) for number in range(30)))
-        errors = [first_topic_error(receive(connection)) for _ in range(30)]
+        connection.sendall("".join(create_topics(("t%d" % number, 1200)) for number in range(30)))
+        errors = [first_topic_error(read_frame(connection)) for _ in range(30)]
         self.assertEqual(sorted(errors), [0] * 4 + [POLICY_VIOLATION] * 26)
-        connection.sendall(create_topics((b"small", 9000)) + create_topics((b"__consumer_offsets", 200)))
+        connection.sendall(create_topics(("small", 9000)) + create_topics(("__consumer_offsets", 200)))
         topic_already_exists = 36
-        self.assertEqual([first_topic_error(receive(connection)) for _ in range(2)], [topic_already_exists, 0])
+        self.assertEqual([first_topic_error(read_frame(connection)) for _ in range(2)], [topic_already_exists, 0])
         self.assert_survives()
 
     def test_a_controller_without_a_memory_limit_rejects_partitions_that_do_not_fit_on_a_broker(self):
         self.start(3)
         self.node.terminate()
-        connection = self.connect(1, create_topics((b"large", 9000)), port=self.cluster.port(2))[0]
-        self.assertIn(b"the memory limit of node 1 allows only", receive(connection))
+        connection = self.connect(1, create_topics(("large", 9000)), port=self.cluster.port(2))[0]
+        self.assertIn(b"the memory limit of node 1 allows only", read_frame(connection))
 
     def test_concurrent_requests_that_validate_many_topics_stay_within_the_limit(self):
         self.start()
-        validation = create_topics(*((b"v%d" % number, 1) for number in range(2500)))[:-1] + b"\1"
+        validation = create_topics(*(("v%d" % number, 1) for number in range(2500)), validate_only=True)
         # A new topic delays the responses to the following requests until it is committed.
-        for connection in self.connect(12, create_topics((b"new", 1)) + validation):
-            self.assertEqual([bool(receive(connection)) for _ in range(2)], [True, True])
+        for connection in self.connect(12, create_topics(("new", 1)) + validation):
+            self.assertEqual([bool(read_frame(connection)) for _ in range(2)], [True, True])
             self.assert_within_its_share()
         self.assert_survives()
 
@@ -327,9 +294,11 @@ class SmallContainer(MemoryCase):
         # Node 3 can register again only if it reaches node 1, because the quorum needs both nodes.
         self.cluster.nodes[2].kill()
         self.cluster.nodes[3].kill()
-        opened = self.connect(1300, request(18, 0, b""), port=self.cluster.controller_port(1))
+        opened = self.connect(1300, frame("ApiVersions", 0), port=self.cluster.controller_port(1))
         limit = CONNECTIONS_MAX + CONNECTIONS_MAX // 8
-        self.assertIn(len([connection for connection in opened if receive(connection)]), range(limit - 52, limit + 1))
+        self.assertIn(
+            len([connection for connection in opened if read_frame(connection)]), range(limit - 52, limit + 1)
+        )
         self.cluster.nodes[3].start()
         self.cluster.nodes[3].wait_ready(120)
         self.assert_within_its_share()
@@ -344,8 +313,8 @@ class SmallContainer(MemoryCase):
         for number in 2, 3:
             self.cluster.nodes[number].pause()
             self.addCleanup(self.cluster.nodes[number].resume)
-        validation = create_topics(*((b"%d" % number * 30, 1) for number in range(2000)))[:-1] + b"\1"
-        connections = self.connect(100, create_topics((b"new", 1)), port=self.cluster.controller_port(1))
+        validation = create_topics(*(("%d" % number * 30, 1) for number in range(2000)), validate_only=True)
+        connections = self.connect(100, create_topics(("new", 1)), port=self.cluster.controller_port(1))
         self.flood(connections, validation * 20, 8)
         self.assert_within_its_share()
         for number in 2, 3:
@@ -390,8 +359,8 @@ class SmallContainer(MemoryCase):
         self.cluster.create_topic("old", 100)
         run("console-producer", "--bootstrap-server", self.cluster.bootstrap, "--topic", "old", input="record\n")
         run(*topics, "--delete", "--topic", "old")
-        [connection] = self.connect(1, create_topics((b"new", 4850)))
-        self.assertEqual(first_topic_error(receive(connection)), 0)
+        [connection] = self.connect(1, create_topics(("new", 4850)))
+        self.assertEqual(first_topic_error(read_frame(connection)), 0)
         undelete = *topics, "--undelete", "--topic", "old"
         eventually(lambda: "raise the memory limit" in run(*undelete, check=False).stdout, "the rejection", 60)
         run(*topics, "--delete", "--topic", "new")
@@ -422,7 +391,7 @@ class SmallContainer(MemoryCase):
 
     def test_connections_beyond_the_derived_limit_are_rejected(self):
         self.start()
-        admitted = [connection for connection in self.connect(1100, request(18, 0, b"")) if receive(connection)]
+        admitted = [connection for connection in self.connect(1100, frame("ApiVersions", 0)) if read_frame(connection)]
         self.assertIn(len(admitted), range(CONNECTIONS_MAX - 24, CONNECTIONS_MAX + 1))
         self.assertGreater(self.metric('martlet_connections_refused_total\\S*"memory_limit"'), 0)
         self.assert_survives()
@@ -433,9 +402,9 @@ class ImitatedFollowers(MemoryCase):
         """Returns the connections that node 1 has served as a follower's."""
         admitted = []
         for _ in range(count):
-            for connection in self.connect(1, request(18, 0, b"", client=b"broker-2-fetcher-0")):
+            for connection in self.connect(1, frame("ApiVersions", 0, client_id="broker-2-fetcher-0")):
                 with contextlib.suppress(ConnectionError):
-                    if receive(connection) and not connection.sendall(fetch(replica=2)) and receive(connection):
+                    if read_frame(connection) and not connection.sendall(fetch(replica=2)) and read_frame(connection):
                         admitted.append(connection)
         return admitted
 

@@ -14,6 +14,7 @@ import unittest
 from confluent_kafka import Producer
 
 from cluster import Cluster, many_descriptors, run
+from raw_client import frame
 
 UNSHARE = ["unshare", "--map-root-user", "--net", "--mount", "--uts"]
 BRIDGE = (
@@ -265,7 +266,7 @@ class Limits(ClusterTest):
             connect(20)
             with socket.create_connection(("127.0.0.1", nodes[1].port), timeout=30) as client:
                 with contextlib.suppress(ConnectionError):
-                    client.sendall(b"\0\0\0\x0a\0\x12\0\0\0\0\0\1\xff\xff")
+                    client.sendall(frame("ApiVersions", 0, client_id=None))
                     self.assertEqual(client.recv(1), b"")
 
     def test_a_follower_reconnects_while_clients_exhaust_max_connections(self):

@@ -3,14 +3,14 @@
 import hashlib
 import socket
 import ssl
-import struct
 import subprocess
 import time
 import unittest
 
 from certificates import Certificates, encrypt
 from checker import Load, check
-from cluster import BINARY, Cluster, decode_binary, many_descriptors, run
+from cluster import BINARY, Cluster, many_descriptors, run
+from raw_client import decode, frame, read_frame
 
 WAIT_LIMIT = 20
 
@@ -224,10 +224,8 @@ class Nodes(TlsCase):
         self.assertLess((self.metric("process_resident_memory_bytes") - before) / len(streams), 100_000)
         self.tool("topics", "--list")
         for correlation_id, stream in enumerate(streams):
-            # An ApiVersions v0 request without a client ID.
-            stream.sendall(struct.pack(">ihhih", 10, 18, 0, correlation_id, -1))
-            with stream.makefile("rb") as response:
-                self.assertEqual(decode_binary(">4xih", response.read(10)), (correlation_id, 0))
+            stream.sendall(frame("ApiVersions", 0, client_id=None, correlation_id=correlation_id))
+            self.assertEqual(decode("ApiVersions", 0, read_frame(stream), correlation_id)["ErrorCode"], 0)
 
 
 class Principals(TlsCase):

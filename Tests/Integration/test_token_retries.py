@@ -2,15 +2,14 @@
 
 import contextlib
 import socket
-import struct
 import threading
 import unittest
 
 from logins import PASSWORDS, LoginCluster
+from raw_client import RawClient
 from schema_registry import LIMIT, wait_until
 
-SASL_HANDSHAKE, SASL_AUTHENTICATE, CREATE_TOKEN, DESCRIBE_TOKENS = 17, 36, 38, 41
-CLIENT_ID = b"token-retries"
+CLIENT_ID = "token-retries"
 
 
 class LossyProxy:
@@ -38,7 +37,7 @@ class LossyProxy:
     def copy(self, source, destination, is_request, is_doomed):
         with source, contextlib.suppress(OSError):
             while data := source.recv(65536):
-                if is_request and CLIENT_ID in data:
+                if is_request and CLIENT_ID.encode() in data:
                     self.attempts += 1
                     if self.attempts == 1:
                         is_doomed.set()
@@ -49,13 +48,14 @@ class LossyProxy:
 
 
 class TokenRetries(unittest.TestCase):
-    def call(self, key, body):
-        """Sends version 1 of a request, and returns the body of the response after its error code."""
-        frame = struct.pack(">hhih", key, 1, 1, len(CLIENT_ID)) + CLIENT_ID + body
-        self.connection.sendall(struct.pack(">i", len(frame)) + frame)
-        response = self.stream.read(int.from_bytes(self.stream.read(4), "big"))
-        self.assertEqual(response[4:6], b"\0\0")
-        return response[6:]
+    def call(self, api, **fields):
+        """Sends version 1 of a request, and returns the response, which must have no error."""
+        response = self.client.call(api, 1, **fields)
+        self.assertEqual(response["ErrorCode"], 0)
+        return response
+
+    def token_ids(self):
+        return [token["TokenId"] for token in self.call("DescribeDelegationToken", Owners=None)["Tokens"]]
 
     def test_a_lost_response_of_the_controller_does_not_create_a_second_token(self):
         cluster = self.enterContext(LoginCluster(2, delegation_token_secret_key="between nodes"))
@@ -72,17 +72,13 @@ class TokenRetries(unittest.TestCase):
             listeners=f"SASL://127.0.0.1:{cluster.port(2)}",
         )
         cluster.start(120)
-        self.connection = self.enterContext(socket.create_connection(("127.0.0.1", cluster.port(2)), LIMIT))
-        self.stream = self.enterContext(self.connection.makefile("rb"))
-        login = f"\0ann\0{PASSWORDS['ann']}".encode()
-        self.call(SASL_HANDSHAKE, struct.pack(">h5s", 5, b"PLAIN"))
-        self.call(SASL_AUTHENTICATE, struct.pack(">i", len(login)) + login)
+        self.client = self.enterContext(RawClient(cluster.port(2), timeout=LIMIT, client_id=CLIENT_ID))
+        self.client.log_in("ann", PASSWORDS["ann"])
         # The first request is sent to the controller twice. The second request is identical, but asks for another token.
         for expected in 1, 2:
-            # The token ID precedes the HMAC of 64 bytes with its length, and the throttle time.
-            token_id = self.call(CREATE_TOKEN, struct.pack(">iq", 0, -1))[-94:-72]
-            wait_until(lambda: token_id in self.call(DESCRIBE_TOKENS, struct.pack(">i", -1)), "the token")
-            self.assertEqual(int.from_bytes(self.call(DESCRIBE_TOKENS, struct.pack(">i", -1))[:4], "big"), expected)
+            token_id = self.call("CreateDelegationToken", MaxLifetimeMs=-1)["TokenId"]
+            wait_until(lambda: token_id in self.token_ids(), "the token")
+            self.assertEqual(len(self.token_ids()), expected)
         self.assertEqual(proxy.attempts, 3)
 
 

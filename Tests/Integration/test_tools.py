@@ -9,7 +9,6 @@ import re
 import select
 import signal
 import socket
-import struct
 import subprocess
 import tempfile
 import threading
@@ -17,6 +16,7 @@ import time
 import unittest
 
 from cluster import BINARY, PORT_BASE, ROOT, Cluster, run
+from raw_client import frame, read_frame, sized
 
 LIMIT = 60
 
@@ -174,7 +174,7 @@ class OnACluster(unittest.TestCase):
                 with socket.create_connection(("127.0.0.1", self.cluster.nodes[1].port), LIMIT, (address, 0)) as peer:
                     # The broker closes a connection over the limit at its first request, unless that is a broker's.
                     with contextlib.suppress(ConnectionResetError, BrokenPipeError):
-                        peer.sendall(struct.pack(">ihhih", 10, 18, 0, 1, -1))  # ApiVersions v0
+                        peer.sendall(frame("ApiVersions", 0, client_id=None))
                         counts[address] += len(peer.recv(1))
                 time.sleep(0.05)
         self.assertEqual(counts["127.0.0.3"], 9)
@@ -528,24 +528,17 @@ class DroppingProxy(threading.Thread):
         self.join()
         self.socket.close()
 
-    @staticmethod
-    def frame(connection):
-        size = connection.recv(4, socket.MSG_WAITALL)
-        if len(size) < 4:
-            raise OSError("the other side is gone")
-        return size + connection.recv(int.from_bytes(size, "big"), socket.MSG_WAITALL)
-
     def serve(self, client):
         """Forwards one request at a time, which is how the tools send them."""
         with client, socket.create_connection(("127.0.0.1", self.behind)) as node, contextlib.suppress(OSError):
-            while True:
-                request = self.frame(client)
-                node.sendall(request)
-                response = self.frame(node)
-                if int.from_bytes(request[4:6], "big") == self.api and not self.lost:
+            while request := read_frame(client):
+                node.sendall(sized(request))
+                if (response := read_frame(node)) is None:
+                    return
+                if int.from_bytes(request[:2], "big") == self.api and not self.lost:
                     self.lost += 1
                     return
-                client.sendall(response)
+                client.sendall(sized(response))
 
 
 class LostResponse(unittest.TestCase):
