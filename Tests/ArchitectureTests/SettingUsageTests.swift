@@ -1,8 +1,8 @@
 import Configuration
 import Testing
 
-/// `martlet migrate check` reports the settings for which `SettingTables.reasonForNoEffect` returns a reason. These tests
-/// compare that list with the names that the server's sources mention.
+/// `martlet migrate check` reports the settings for which `SettingTables.reasonForNoEffect` returns a reason. These
+/// tests compare that list with the names that the server's sources mention.
 @Suite("Settings without effect")
 struct SettingUsageTests {
     /// The files that only define or validate settings.
@@ -11,7 +11,8 @@ struct SettingUsageTests {
     ]
     private static let readers = [
         "Sources/Server/", "Sources/StateMachines/", "Sources/Formats/Configuration/",
-        "Sources/Tools/StorageTools/Format/", "Sources/Console/",
+        "Sources/Formats/Settings/Security/", "Sources/Tools/StorageTools/Format/",
+        "Sources/Console/",
     ]
     /// The settings that are listed as having no effect although startup validates them against other settings.
     private static let onlyValidated: Set = [

@@ -12,6 +12,8 @@ struct SourceConventionTests {
         for file in files where !allowed(file) {
             for word in words {
                 for (number, line) in file.lines(with: word) where line.code.contains(word) {
+                    // The declaration of a protocol's method, such as `func sleep(`, is not a call.
+                    if line.code.contains("func" + word) { continue }
                     Issue.record("\(file.path):\(number): \(word): \(reason)")
                 }
             }

@@ -287,7 +287,10 @@ class BadInput(ApplicationCase, SingleNodeCase):
         instance.wait_tasks(4)
 
     def test_an_invalid_property_is_rejected(self):
-        self.assert_fails(self.start("count", num_stream_threads=0), "num.stream.threads=0: must be a number from 1")
+        self.assert_fails(
+            self.start("count", num_stream_threads=0),
+            "Invalid value 0 for configuration num.stream.threads: The value must be an integer from 1",
+        )
 
 
 class Faults(ApplicationCase, unittest.TestCase):

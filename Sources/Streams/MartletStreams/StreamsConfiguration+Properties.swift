@@ -135,7 +135,12 @@ extension StreamsConfiguration {
     private static let applicationServer = ConfigKey<HostInfo>(
         "application.server", allowed: "host:port"
     ) {
-        (try? ServerAddress($0)).map { HostInfo(host: $0.host, port: $0.port) }
+        do {
+            let address = try ServerAddress($0)
+            return HostInfo(host: address.host, port: address.port)
+        } catch {
+            return nil
+        }
     }
 }
 

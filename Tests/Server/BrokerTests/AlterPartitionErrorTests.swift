@@ -1,7 +1,10 @@
 import Model
+import Replication
 import Testing
 import WireMessages
 
+@testable import Replicas
+@testable import RequestDispatch
 @testable import ServerCore
 
 @Suite("Handling of AlterPartition errors")
@@ -29,5 +32,16 @@ struct AlterPartitionErrorTests {
     @Test func `an ISR change is retried if the controller did not process it`() {
         #expect(verdict(.notController) == .retriable)
         #expect(verdict(.unknownServerError) == .retriable)
+    }
+
+    @Test func `the broker counts the ISR changes that the controller rejects`() throws {
+        let replica = try CompactedReplica()
+        let change = ISRChange(leaderEpoch: 0, partitionEpoch: 1, members: [], isRecovering: false)
+        let proposal = ISRProposal(key: replica.partition.key, change: change, shard: 0)
+        for error in [ErrorCode.ineligibleReplica, .invalidUpdateVersion, .notController] {
+            replica.shard.replicaManager.handleAlterPartitionOutcome(proposal, verdict(error))
+        }
+        let lines = replica.metrics().split(separator: "\n")
+        #expect(lines.contains("kafka_server_replicamanager_failedisrupdates_total 2"))
     }
 }

@@ -14,7 +14,7 @@ import Testing
 @testable import ServerCore
 
 /// The leader of one compacted partition, with a virtual event loop and two in-memory log directories.
-private struct CompactedReplica {
+struct CompactedReplica {
     let loop = VirtualLoop()
     let disk: MemoryFileSystem
     let directories: [LogDirectoryHandle]

@@ -152,7 +152,7 @@ extension ConfigKey where Parsed: Sendable {
 }
 
 extension ConfigKey<Identifier> {
-    /// Returns a setting whose value is sent in requests, where a string without a flexible version has a 16-bit length.
+    /// Returns a setting whose value is sent in requests, which limit a string to 32,767 bytes.
     package static func identifier(_ name: String, mayBeEmpty: Bool = true) -> ConfigKey<Identifier>
     {
         let lengths = (mayBeEmpty ? 0 : 1)...Int(Int16.max)

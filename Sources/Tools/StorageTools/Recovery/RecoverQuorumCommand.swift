@@ -94,8 +94,8 @@ struct RecoverQuorumCommand {
             if case .unknown(let cause)? = states[address] {
                 throw .failed(
                     "The controller at \(address) is running, but this command cannot check whether it has a leader: "
-                        + "\(cause). Correct this node's security settings, or stop that controller. "
-                        + "Nothing was changed."
+                        + "\(cause). Correct this node's security settings, "
+                        + "or stop that controller. Nothing was changed."
                 )
             }
             guard case .hasLeader(let leader)? = states[address] else { continue }

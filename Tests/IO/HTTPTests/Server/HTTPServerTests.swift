@@ -122,7 +122,8 @@ struct HTTPServerTests {
         }
         #expect(isCancelled() == false)
         client = nil
-        for _ in 0..<6_000 where isCancelled() != true { usleep(10_000) }
+        let deadline = ContinuousClock.now + .seconds(60)
+        while isCancelled() != true, ContinuousClock.now < deadline { sched_yield() }
         #expect(isCancelled() == true)
     }
 
