@@ -1,5 +1,6 @@
 import Model
 import Replication
+import TestSupport
 import Testing
 import WireMessages
 
