@@ -34,7 +34,9 @@ extension RESTAPI {
     }
 
     func putConfig(_ call: Call) throws -> HTTPResponse {
-        let (name, settings) = (call.name, try Self.addingName(call.name, call.body().requireSettings()))
+        let (name, settings) = (
+            call.name, try Self.addingName(call.name, call.body().requireSettings())
+        )
         let isNew = try leaderSnapshot().config.connectors[name] == nil
         try validate(settings)
         try change { config throws(RequestError) in

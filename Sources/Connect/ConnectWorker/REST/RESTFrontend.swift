@@ -147,9 +147,12 @@ final class RESTFrontend: Sendable {
         }
         // The client's next request to this worker must see the change.
         do { if response.isSuccess { try api.perform { $0.refreshConfig(then: $1) } } } catch {
-            return RequestError(500, "The worker at \(base) has performed the request. \(error)").response
+            return RequestError(500, "The worker at \(base) has performed the request. \(error)")
+                .response
         }
-        let headers = response.headers.filter { ["content-type", "location"].contains($0.name.lowercased()) }
+        let headers = response.headers.filter {
+            ["content-type", "location"].contains($0.name.lowercased())
+        }
         return HTTPResponse(status: response.status, headers: headers, body: .bytes(response.body))
     }
 }

@@ -53,7 +53,9 @@ struct WorkerFailureTests {
         #expect(cluster.violations.isEmpty)
     }
 
-    @Test func `a new worker takes tasks over without restarting the tasks that do not move`() throws {
+    @Test func `a new worker takes tasks over without restarting the tasks that do not move`()
+        throws
+    {
         let cluster = try begin(seed: 2, sessionTimeout: .seconds(10))
         let before = cluster.workers.flatMap(\.runs.keys).filter(\.job.isTask)
         cluster.addWorker()
