@@ -54,7 +54,7 @@ BIOME := $(BUILD)/biome/bin/biome
 .PHONY: deps packages python java build debug-build test test-extended test-all unit seeds tested-binary integration \
 	conformance processes simulate simulate-soak simulate-mutants fuzz lint format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help \
-	seaweedfs helm console-screenshots docs release-check kubernetes kubernetes-test
+	coverage seaweedfs helm console-screenshots docs release-check kubernetes kubernetes-test
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
@@ -168,6 +168,10 @@ test-all: deps debug-build ## run test and test-extended; MINUTES=n defers some 
 
 unit: debug-build ## run the Swift tests and the codec check; FILTER=regex selects Swift tests
 	@$(STAGES) unit $(if $(FILTER),--filter '$(value FILTER)',codec)
+
+coverage: packages ## run the Swift tests in an instrumented build, and print the line coverage of each module
+	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --scratch-path $(BUILD)/coverage --enable-code-coverage --build-tests
+	@python3 Tests/Runner/line_coverage.py $(BUILD)/coverage
 
 # Process tests use the debug build, which has assertions enabled.
 tested-binary: packages
