@@ -7,7 +7,8 @@ package final class TaskWarnings {
         var entries: [(subject: String, text: String)] = []
     }
 
-    /// The limit on the subjects of one kind. Further ones replace the oldest.
+    /// The maximum number of subjects for each kind of warning. At the limit, a new subject replaces the oldest
+    /// subject.
     private static let subjectsMax = 1_000
 
     package let log: PluginLog

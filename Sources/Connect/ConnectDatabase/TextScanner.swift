@@ -24,7 +24,7 @@ public struct TextScanner {
         return true
     }
 
-    /// Returns the bytes up to the first one that does not satisfy `condition`, and moves past them.
+    /// Returns the bytes up to the first byte that does not satisfy `condition`, and moves past the returned bytes.
     @inlinable public mutating func take(while condition: (UInt8) -> Bool) -> ArraySlice<UInt8> {
         let start = index
         while !isAtEnd, condition(text[index]) { index += 1 }

@@ -2,7 +2,7 @@ internal import ConnectAPI
 internal import ConnectFormats
 internal import ConnectorKit
 
-/// The settings of the HTTP sink. Their names are those of Confluent's connector.
+/// The settings of the HTTP sink. The settings have the same names as in Confluent's connector.
 enum HTTPSinkSettings {
     enum Method: String, CaseIterable {
         case post = "POST"

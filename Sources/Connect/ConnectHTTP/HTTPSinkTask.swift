@@ -25,7 +25,7 @@ final class HTTPSinkTask: SinkTask {
     private let client: InterruptibleHTTPClient
     private let template: HTTPClientRequest
     private let url: TextTemplate
-    /// The converter that encodes values if `request.body.format` is `json`. It is nil for text bodies.
+    /// The converter that encodes values if `request.body.format` is `json`. The converter is nil for text bodies.
     private let json: JSONConverter?
     private let framing: (prefix: String, separator: String, suffix: String)
     private let batchSize: Int

@@ -7,7 +7,7 @@ internal import Model
 /// and lose its partitions before any commit, again after each attempt. A `put` that reaches its `deadline` throws
 /// `deadlineReached` instead, and continues after the worker has polled.
 package struct PutRetrier {
-    /// The error that ends a `put` at its deadline. It does not count as a failure.
+    /// The error that ends a `put` at its deadline. This error does not count as a failure.
     package static let deadlineReached = ConnectError(
         .retriable,
         "The server is slow, so the task has interrupted its batch to remain in the consumer group.",

@@ -11,8 +11,8 @@ internal import Synchronization
 internal import Telemetry
 internal import TextFormats
 
-/// The handler of the requests below `/api`. It authenticates each request, applies the checks that its route declares,
-/// runs the route, and writes the audit log.
+/// The handler of the requests below `/api`. The handler authenticates each request, applies the checks that its route
+/// declares, runs the route, and writes the audit log.
 final class ConsoleAPI: Sendable {
     /// The time for which a browser keeps its device token. See `LoginThrottle`.
     private static let deviceCookieSeconds = 90 * 86_400
@@ -24,8 +24,8 @@ final class ConsoleAPI: Sendable {
     private let thread: ClientThread
     private let sessions: SessionStore
     private let access: Cached<ClusterAccess>
-    /// The HTTP client for Connect workers. It can use one thread per request, so a slow connector validation does not
-    /// delay other users.
+    /// The HTTP client for Connect workers. The client can use one thread per request, so a slow connector validation
+    /// does not delay other users.
     private let http = CurlHTTPClient(
         concurrencyMax: RequestLimiter.Kind.ordinary.concurrencyMax,
         pendingMax: RequestLimiter.Kind.ordinary.concurrencyMax)

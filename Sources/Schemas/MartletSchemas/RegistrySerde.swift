@@ -21,7 +21,7 @@ struct RegistrySerde: Sendable {
 
     /// Returns a serde that reports the mismatches of `serialize` and `deserialize` as `SerializationError`.
     ///
-    /// - Parameter deserialize: Receives the record and the application's schema, if it has one.
+    /// - Parameter deserialize: Receives the record and the application's schema, if the application has a schema.
     func serde<Value>(
         serialize: @escaping @Sendable (Value, WriterSchema) throws -> [UInt8],
         deserialize: @escaping @Sendable (FramedPayload, _ reader: AnySchema?) throws -> Value

@@ -16,8 +16,9 @@ extension Serde where Value: Codable & SendableMetatype {
     /// not match its schema, and `DecodingError` if the schema does not match `Value`.
     ///
     /// - Parameters:
-    ///   - schema: The schema of `Value`. It is also the reader's schema, to which records of other versions are
-    ///     resolved. With nil, the serde writes with the subject's latest version, and reads each record as written.
+    ///   - schema: The schema of `Value`. This schema is also the reader's schema, to which records of other versions
+    ///     are resolved. With nil, the serde writes with the subject's latest version, and reads each record as
+    ///     written.
     ///   - references: The registered schemas that define the other named types in `schema`.
     ///   - registry: The client with which the serde registers and fetches schemas.
     ///   - settings: The rules that select the subject and the schema ID of a written record.

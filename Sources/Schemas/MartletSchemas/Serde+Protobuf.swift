@@ -4,7 +4,7 @@ public import Serialization
 
 extension Serde where Value: Codable & SendableMetatype {
     /// Returns a serde that represents a `Codable` value as a Protobuf message with a schema ID, like Confluent's
-    /// `KafkaProtobufSerializer` and `KafkaProtobufDeserializer`. It needs no generated code.
+    /// `KafkaProtobufSerializer` and `KafkaProtobufDeserializer`. The serde needs no generated code.
     ///
     /// The first record with a schema in a topic blocks the calling thread for a request to the registry. The serde
     /// throws `RegistryClientError` if a schema cannot be obtained, `SerializationError` if a value or a payload does

@@ -4,7 +4,8 @@ public import Model
 internal import Settings
 internal import TextFormats
 
-/// The addresses, credentials and limits of a `SchemaRegistryClient`. It contains secrets, so it must not be printed.
+/// The addresses, credentials and limits of a `SchemaRegistryClient`. The configuration contains secrets, so it must
+/// not be printed.
 public struct RegistryClientConfiguration: Sendable {
     /// The base URLs of the instances of one registry. The client tries the next URL when a request fails.
     public var urls: [String]

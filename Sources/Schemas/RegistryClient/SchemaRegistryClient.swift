@@ -177,7 +177,7 @@ public final class SchemaRegistryClient: Sendable {
     /// Fetches the references of a schema and parses it.
     ///
     /// - Parameters:
-    ///   - subject: The subject of the schema. Its context also applies to the references.
+    ///   - subject: The subject of the schema. The subject's context also applies to the references.
     ///   - isNew: Whether to apply the stricter checks for a schema that is being registered.
     public func parse(
         _ definition: SchemaDefinition, subject: String? = nil, isNew: Bool = false

@@ -11,7 +11,7 @@ public struct WriterSchema: Sendable {
 }
 
 /// The part of a serializer that is the same for all formats: it determines the subject, and registers or fetches the
-/// schema. It is thread-safe, and blocks only for the first record with a schema in a topic.
+/// schema. The selector is thread-safe, and blocks only for the first record with a schema in a topic.
 public final class WriterSchemaSelector: Sendable {
     private struct Key: Hashable {
         let local: LocalSchema?

@@ -8,8 +8,9 @@ internal import Synchronization
 public import Telemetry
 internal import TextFormats
 
-/// The schema registry in a node's child process. It serves the REST API on the connections that the node accepts, and
-/// it reads the schemas topic for the broker's schema ID validation. It starts nothing until its first use.
+/// The schema registry in a node's child process. The registry serves the REST API on the connections that the node
+/// accepts, and reads the schemas topic for the broker's schema ID validation. The registry starts nothing until its
+/// first use.
 public final class BrokerRegistry: Sendable {
     /// The time for which a Produce request with an unknown schema ID waits for the schemas topic.
     private static let refreshTimeout = Duration.seconds(5)

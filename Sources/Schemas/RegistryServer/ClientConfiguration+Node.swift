@@ -6,8 +6,8 @@ public import SASL
 internal import TextFormats
 
 extension ClientConfiguration {
-    /// Creates the configuration of a client that runs next to a broker. It connects to the broker's listener at its
-    /// local address, and has no credentials.
+    /// Creates the configuration of a client that runs next to a broker. The client connects to the broker's listener
+    /// at the listener's local address, and has no credentials.
     public init(localTo node: NodeConfiguration, listener name: String) throws(ConfigError) {
         guard let listener = node.brokerListeners.first(where: { $0.listener == name }) else {
             throw ConfigError("listeners", "The broker has no listener \(name).")

@@ -6,7 +6,8 @@ internal import RegistryCore
 public import Settings
 public import TextFormats
 
-/// The validated settings of a registry instance. The names are those of Confluent's `schema-registry.properties`.
+/// The validated settings of a registry instance. The settings have the same names as in Confluent's
+/// `schema-registry.properties`.
 public struct RegistryConfiguration: Sendable {
     /// An address on which the REST API listens.
     struct Listener: Hashable, Sendable {

@@ -13,7 +13,7 @@ internal import Synchronization
 public import Telemetry
 
 /// A running schema registry: its HTTP servers, the event loop of its `RegistryService`, and the threads that parse
-/// schemas. It connects to the cluster at the first request, or when `connect` is called.
+/// schemas. The instance connects to the cluster at the first request, or when `connect` is called.
 public final class RegistryInstance: Sendable {
     private static let connectTimeout = Duration.seconds(300)
 
@@ -124,7 +124,8 @@ public final class RegistryInstance: Sendable {
     }
 }
 
-/// A service that is created after its listeners, because its URL contains their ports. It is confined to one loop.
+/// A service that is created after its listeners, because its URL contains their ports. The service is confined to one
+/// event loop.
 final class DeferredRegistryService {
     private var service: RegistryService?
     /// The calls that arrived before the service was created. The connection limit bounds their number.

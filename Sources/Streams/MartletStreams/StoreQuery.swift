@@ -44,9 +44,9 @@ extension StreamsApplication {
     public var hosts: [HostAssignment] { status.current.hosts }
 }
 
-/// The handle for reading the local partitions of one store. It stays valid across rebalances.
+/// The handle for reading the local partitions of one store. The handle stays valid across rebalances.
 ///
-/// A query runs on the thread of its task, between two records. Under exactly-once, it sees only committed state.
+/// A query runs on the thread of its task, between two records. Under exactly-once, a query sees only committed state.
 public struct StoreQuery<Store: QueryableStore>: Sendable {
     let application: StreamsApplication
     let name: String

@@ -100,8 +100,8 @@ public final class StreamsApplication: Sendable {
         }
     }
 
-    /// Calls ``shutDown(_:)`` when the process receives SIGTERM or SIGINT. It replaces the process's handlers of these
-    /// signals, so call it at most once, and only if no service framework handles them.
+    /// Calls ``shutDown(_:)`` when the process receives SIGTERM or SIGINT. This method replaces the process's handlers
+    /// of these signals, so call it at most once, and only if no service framework handles these signals.
     /// - Throws: A system error if the signal handlers cannot be installed.
     public func shutDownOnSignals(_ options: CloseOptions = CloseOptions()) throws {
         try Signals.watch([.terminate, .interrupt]) { [weak self] _ in self?.shutDown(options) }

@@ -16,8 +16,8 @@ internal import TextFormats
 /// configuration.kafka.tls = .init()
 /// ```
 public struct StreamsConfiguration: Sendable {
-    /// The connection, security, producer and consumer settings. Some defaults differ from those of a plain client:
-    /// `linger.ms` 100, `batch.size` 64 KiB, `transaction.timeout.ms` 10,000, `fetch.max.bytes` 8 MiB and
+    /// The connection, security, producer and consumer settings. Some defaults differ from the defaults of a plain
+    /// client: `linger.ms` 100, `batch.size` 64 KiB, `transaction.timeout.ms` 10,000, `fetch.max.bytes` 8 MiB and
     /// `fetch.max.wait.ms` 100.
     public var kafka: KafkaConfiguration
     /// The application ID, the error handlers and the handling of time.

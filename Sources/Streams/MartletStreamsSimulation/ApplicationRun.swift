@@ -5,7 +5,7 @@ internal import Simulation
 internal import StreamsCore
 internal import StreamsRuntime
 
-/// One run of a `TopologySimulation`. It produces input while it injects faults, waits for recovery, and reads the
+/// One run of a `TopologySimulation`. The run produces input while it injects faults, waits for recovery, and reads the
 /// output.
 final class ApplicationRun: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.

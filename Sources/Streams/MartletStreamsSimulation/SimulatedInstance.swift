@@ -8,7 +8,7 @@ internal import StreamsCore
 internal import StreamsRuntime
 internal import Wire
 
-/// A simulated host that runs one application instance at a time. Its disk survives restarts.
+/// A simulated host that runs one application instance at a time. The host's disk survives restarts.
 final class SimulatedInstance: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 

@@ -7,8 +7,8 @@ internal import Simulation
 internal import StreamsCore
 internal import StreamsRuntime
 
-/// The client with which a simulation creates its topics, produces the input and reads the output. Its host has no
-/// faults. The methods that return a result advance virtual time.
+/// The client with which a simulation creates its topics, produces the input and reads the output. The client's host
+/// has no faults. The methods that return a result advance virtual time.
 final class TopicClient: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 

@@ -23,7 +23,7 @@ public import StreamsRuntime
 public struct TopologySimulation {
     /// A kind of event that the simulation injects.
     public enum Fault: CaseIterable, Hashable, Sendable {
-        /// An instance is killed, often during a commit, and restarts. It can lose its newest store writes.
+        /// An instance is killed, often during a commit, and restarts. The instance can lose its newest store writes.
         case instanceCrash
         /// An instance is killed and restarts with an empty disk.
         case diskLoss

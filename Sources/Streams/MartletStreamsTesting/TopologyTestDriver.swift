@@ -192,7 +192,7 @@ public final class TopologyTestDriver {
         return nextOffsets[topic, default: 0]
     }
 
-    /// Passes a record to the source that reads `topic`, if there is one.
+    /// Passes a record to the source that reads `topic`, if the topology has such a source.
     private func deliver(_ record: StreamRecord<[UInt8], [UInt8]>, to topic: String, offset: Int64)
         throws
     {

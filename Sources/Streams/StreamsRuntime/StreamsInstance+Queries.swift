@@ -49,7 +49,7 @@ extension StreamsInstance {
 }
 
 extension TopologyPlan {
-    /// Returns the sub-topology of a store. Its ID is negative for a global store.
+    /// Returns the sub-topology of a store. The sub-topology's ID is negative for a global store.
     package func subtopology<Store>(ofStore name: String, as type: Store.Type) throws(QueryError)
         -> Subtopology
     {

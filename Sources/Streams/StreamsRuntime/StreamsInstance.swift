@@ -18,8 +18,8 @@ public struct CloseOptions: Hashable, Sendable {
     }
 }
 
-/// One instance of an application (Kafka's `KafkaStreams`). It runs on the control loop, and connects each processing
-/// thread with its group member. It exchanges only posted messages with the threads.
+/// One instance of an application (Kafka's `KafkaStreams`). The instance runs on the control loop, and connects each
+/// processing thread with its group member. The instance exchanges only posted messages with the threads.
 package final class StreamsInstance {
     /// The holder of a `StreamThread`, which only that thread's event loop may access.
     final class ThreadHolder { var thread: StreamThread? }

@@ -1,8 +1,8 @@
 import MartletStreams
 
 extension Scenario {
-    /// Uses the operators that move records between partitions. Their final results do not depend on the order in
-    /// which partitions are read. Each result is a row of `out` whose key starts with the name of its operator.
+    /// Uses the operators that move records between partitions. The operators' final results do not depend on the order
+    /// in which partitions are read. Each result is a row of `out` whose key starts with the name of its operator.
     ///
     /// `orders` maps an order to a customer, `customers` maps a customer to a region, and the values of `in` and
     /// `other` are customers.

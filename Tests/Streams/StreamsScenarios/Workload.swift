@@ -67,7 +67,7 @@ struct Workload {
         }
     }
 
-    /// Stores the last value of each key, and emits its length. It has no Java counterpart.
+    /// Stores the last value of each key, and emits its length. This workload has no Java counterpart.
     func table() {
         builder.table(topic("in"), key: .string, value: .bytes, as: "rows")
             .toStream()

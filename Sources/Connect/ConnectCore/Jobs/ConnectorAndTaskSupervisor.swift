@@ -41,8 +41,8 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         var reported: (state: ConnectorOrTaskStatus.State, trace: String?)?
         /// The task configurations that the running connector has generated.
         var proposedTasks: [JobSettings]?
-        /// The earliest time at which the task configurations may be sent to the leader. It is in the distant future
-        /// while a request is in flight.
+        /// The earliest time at which the task configurations may be sent to the leader. The time is in the distant
+        /// future while a request is in flight.
         var publishAt = Instant.zero
     }
 

@@ -1,4 +1,4 @@
-/// The connectors and tasks of a cluster, built by replaying the config topic. It corresponds to Kafka's
+/// The connectors and tasks of a cluster, built by replaying the config topic. This type corresponds to Kafka's
 /// `ClusterConfigState`.
 public struct ClusterConfigState: Sendable {
     /// A connector and its committed tasks.

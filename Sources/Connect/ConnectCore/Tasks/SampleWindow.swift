@@ -2,7 +2,7 @@ public import Model
 
 /// The statistics of the values that were recorded recently.
 ///
-/// Like the sampled statistics of Kafka's metrics, it keeps two consecutive periods of 30 seconds. Its results
+/// Like the sampled statistics of Kafka's metrics, the window keeps two consecutive periods of 30 seconds. The results
 /// therefore cover the last 30 to 60 seconds.
 public struct SampleWindow: Sendable {
     /// The count, sum, minimum and maximum of one or more values.

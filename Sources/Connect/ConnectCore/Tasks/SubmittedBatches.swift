@@ -1,6 +1,6 @@
 public import ConnectAPI
 
-/// The source offsets of the batches that a task has passed to its producer. It corresponds to Kafka's
+/// The source offsets of the batches that a task has passed to its producer. This type corresponds to Kafka's
 /// `SubmittedRecords`.
 ///
 /// A batch's offsets become committable when Kafka has acknowledged all records of that batch and of all earlier

@@ -14,7 +14,8 @@ extension JSONValue {
 
     package var bytes: SharedBytes { SharedBytes(utf8: text()) }
 
-    /// The members of an object as text, without those that are null. Nil if a member is an array or an object.
+    /// The members of an object as text, without the members that are null. The value is nil if a member is an array or
+    /// an object.
     package var settings: JobSettings? {
         guard let members else { return nil }
         var settings = JobSettings()

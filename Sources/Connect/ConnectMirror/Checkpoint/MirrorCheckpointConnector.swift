@@ -81,7 +81,8 @@ final class MirrorCheckpointConnector: SourceConnector {
                 for topic in topics where try topicFilter.accepts(topic.text) {
                     found.insert(group)
                 }
-            // A group whose offsets cannot be read may use a mirrored topic. Its task reports a persistent error.
+            // A group whose offsets cannot be read may use a mirrored topic. The task that receives the group reports a
+            // persistent error.
             case .failure: found.insert(group)
             }
         }

@@ -1,5 +1,5 @@
-/// The offset syncs of one partition, which translate source offsets to target offsets. It does the job of Kafka's
-/// `OffsetSyncStore`.
+/// The offset syncs of one partition, which translate source offsets to target offsets. This type corresponds to
+/// Kafka's `OffsetSyncStore`.
 ///
 /// A translated offset never lies after the mirrored copy of the source record, so a consumer may read records again
 /// but never skips a record. The history thins out older syncs: it discards a sync only if the resulting gap is at most

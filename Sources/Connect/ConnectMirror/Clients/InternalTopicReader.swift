@@ -5,7 +5,8 @@ internal import ConnectWorker
 internal import InternalRecords
 internal import Model
 
-/// A reader of the offset-syncs or checkpoints topic, from its beginning. It skips malformed records with a warning.
+/// A reader of the offset-syncs or checkpoints topic, from its beginning. The reader skips malformed records with a
+/// warning.
 final class InternalTopicReader<Record: MirrorRecord> {
     /// How long `readToEnd` waits for further records before it fails.
     private static var stallTimeout: Duration { .seconds(60) }
@@ -133,7 +134,7 @@ extension FetchedChunk {
 }
 
 extension MirrorRecord {
-    /// Returns the record for the worker to write to partition 0 of `topic`. Its source offset is always 0.
+    /// Returns the record for the worker to write to partition 0 of `topic`. The record's source offset is always 0.
     func sourceRecord(in topic: Identifier, of partition: SourcePartition, at time: Int64)
         throws(ConnectError) -> SourceRecord
     {

@@ -63,7 +63,7 @@ struct ClusterSettings {
         return producer
     }
 
-    /// Returns a problem if the settings of any of these clients are invalid. It does not contact the cluster.
+    /// Returns a problem if the settings of any of these clients are invalid. This method does not contact the cluster.
     func problems(_ roles: [Role], worker: [String: String]) -> [ConfigProblem] {
         do throws(ConnectError) {
             for role in roles { _ = try client(role, worker: worker, purpose: "validation") }
@@ -160,7 +160,8 @@ struct MirrorCluster {
         return Dictionary(topics.map { ($0.name, $0.partitions.count) }) { $1 }
     }
 
-    /// Returns the end offsets of those partitions that exist. It logs other errors and omits their partitions.
+    /// Returns the end offsets of the partitions that exist. If the request for a partition fails for another reason,
+    /// this method logs the error and omits the partition.
     func endOffsets(of partitions: [TopicPartition]) throws(ConnectError) -> [TopicPartition:
         Offset]
     {

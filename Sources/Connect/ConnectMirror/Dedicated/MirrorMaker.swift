@@ -3,8 +3,8 @@ internal import ConnectWorker
 
 /// The entry point of a dedicated MirrorMaker process, which runs one Connect worker for each replication flow.
 public enum MirrorMaker {
-    /// Runs the flows on the calling thread until the process receives SIGTERM or SIGINT. It logs to standard error.
-    /// Call it at most once in a process, because it installs signal handlers.
+    /// Runs the flows on the calling thread until the process receives SIGTERM or SIGINT. This method logs to standard
+    /// error. Call this method at most once in a process, because it installs signal handlers.
     ///
     /// - Parameters:
     ///   - path: The path of the properties file.

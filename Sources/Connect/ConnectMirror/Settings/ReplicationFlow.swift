@@ -1,7 +1,8 @@
 internal import ConnectAPI
 internal import Model
 
-/// The settings that the connectors of one replication flow share. It corresponds to Kafka's `MirrorConnectorConfig`.
+/// The settings that the connectors of one replication flow share. This type corresponds to Kafka's
+/// `MirrorConnectorConfig`.
 struct ReplicationFlow: Sendable {
     let config: Config
     let sourceAlias: String

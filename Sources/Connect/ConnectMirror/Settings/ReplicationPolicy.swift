@@ -1,4 +1,4 @@
-/// The rules that name mirrored and internal topics (KIP-382, KIP-690). It corresponds to Kafka's
+/// The rules that name mirrored and internal topics (KIP-382, KIP-690). This type corresponds to Kafka's
 /// `DefaultReplicationPolicy` and `IdentityReplicationPolicy`.
 struct ReplicationPolicy: Sendable {
     static let heartbeatsTopic = "heartbeats"

@@ -25,7 +25,7 @@ final class MirrorSourceConnector: SourceConnector {
 
     private let flow: ReplicationFlow
     private let context: any ConnectorContext
-    /// The periodic work. It is nil before the connector starts, and if the connector is disabled.
+    /// The periodic work. The value is nil before the connector starts, and if the connector is disabled.
     private var work: Work?
 
     init(config: Config, context: any ConnectorContext) {

@@ -34,8 +34,8 @@ struct OffsetSyncSelector {
     }
 }
 
-/// The producer of a source task's offset syncs. It never blocks the task, and a failure does not stop the task: a
-/// missing sync only makes a consumer read more records again after a failover.
+/// The producer of a source task's offset syncs. The producer never blocks the task, and a failure does not stop the
+/// task: a missing sync only makes a consumer read more records again after a failover.
 final class OffsetSyncWriter {
     /// The number of pending syncs above which the writer keeps only the latest sync of each partition.
     private static let pendingMax = 10_000

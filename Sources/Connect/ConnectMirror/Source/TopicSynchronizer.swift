@@ -4,8 +4,8 @@ internal import Model
 
 /// The part of the source connector that creates the target topics, and copies the topics' settings and ACLs.
 ///
-/// Each method returns false if a cluster rejected the work for some topic. It logs the cause and continues with the
-/// other topics.
+/// Each method returns false if a cluster rejected the work for some topic. The method logs the cause and continues
+/// with the other topics.
 final class TopicSynchronizer {
     private typealias Entry = ClientRuntime::ConfigEntry
 

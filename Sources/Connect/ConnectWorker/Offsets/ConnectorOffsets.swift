@@ -1,7 +1,7 @@
 internal import ConnectAPI
 internal import Telemetry
 
-/// The source offsets of one connector. It corresponds to Kafka's `ConnectorOffsetBackingStore`.
+/// The source offsets of one connector. This class corresponds to Kafka's `ConnectorOffsetBackingStore`.
 ///
 /// A connector may have its own offsets topic (KIP-618). The offsets in that topic take precedence over the offsets in
 /// the worker's shared topic, which receives a copy.

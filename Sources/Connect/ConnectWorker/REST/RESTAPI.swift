@@ -80,7 +80,7 @@ final class RESTAPI: Sendable {
     let herder: LoopBound<Herder>
     /// The version of Kafka whose REST API the worker implements.
     let version: String
-    /// The ID of the Kafka cluster. It is set when the worker has started.
+    /// The ID of the Kafka cluster. The ID is set when the worker has started.
     let kafkaClusterID = Mutex<String?>(nil)
     /// The time at which each logger's level was last changed.
     let loggerChanges = Mutex<[String: Timestamp]>([:])

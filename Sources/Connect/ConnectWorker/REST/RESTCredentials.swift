@@ -8,8 +8,8 @@ internal import Model
 internal import Platform
 internal import TextFormats
 
-/// The users of the REST API and their passwords. They correspond to Kafka's `BasicAuthSecurityRestExtension` with a
-/// `PropertyFileLoginModule`.
+/// The users of the REST API and their passwords. This type corresponds to Kafka's `BasicAuthSecurityRestExtension`
+/// with a `PropertyFileLoginModule`.
 struct RESTCredentials: Sendable {
     private let passwords: [String: String]
 

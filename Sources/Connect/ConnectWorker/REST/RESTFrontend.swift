@@ -9,7 +9,7 @@ internal import Ports
 internal import Telemetry
 internal import TextFormats
 
-/// The handler of all REST requests that the listener's `OriginPolicy` has accepted. It is responsible for
+/// The handler of all REST requests that the listener's `OriginPolicy` has accepted. The handler is responsible for
 /// authentication, routing, forwarding to other workers, the audit log and the format of errors.
 final class RESTFrontend: Sendable {
     /// The endpoints that a listener serves.

@@ -75,8 +75,8 @@ struct ResolvedSettings: Sendable {
         return restored
     }
 
-    /// Replaces the longest value from a config provider with its variable, in a text that a connector has composed
-    /// from its settings.
+    /// Searches `text`, which a connector has composed from its settings, for values that came from a config provider.
+    /// Replaces the longest such value with the variable from which the value was resolved.
     private func restoringVariable(within text: String) -> String {
         let found = provided.filter {
             $0.value.utf8.count >= Self.maskedLengthMin && text.contains($0.value)
@@ -99,7 +99,8 @@ extension ConnectError {
 }
 
 extension JobSettings {
-    /// The limit on `encodedSize`. It leaves space for a task's additional settings in a record of the config topic.
+    /// The limit on `encodedSize`. The limit leaves space for a task's additional settings in a record of the config
+    /// topic.
     static var encodedSizeMax: Int { 1_000_000 }
 
     /// The size in bytes of the settings as JSON.

@@ -11,9 +11,10 @@ private import Synchronization
 internal import Telemetry
 
 /// A distributed worker whose connectors come from a file instead of the REST API. A dedicated MirrorMaker runs one
-/// such worker for each replication flow. It corresponds to Kafka's `MirrorHerder`.
+/// such worker for each replication flow. This class corresponds to Kafka's `MirrorHerder`.
 ///
-/// Each worker starts on its own thread, so a cluster that is unavailable delays only the flows that write to it.
+/// Each worker starts on its own thread, so a cluster that is unavailable delays only the flows that write to that
+/// cluster.
 package final class DedicatedWorker: Sendable {
     package struct Specification: Sendable {
         /// The name in log lines and in the worker's ID.

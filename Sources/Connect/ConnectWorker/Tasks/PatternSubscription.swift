@@ -8,7 +8,7 @@ internal import Patterns
 /// The task's thread evaluates the pattern, in Java's syntax and with a limit on backtracking. The consumer would
 /// evaluate it without a limit, on an event loop that the clients of other connectors share.
 struct PatternSubscription {
-    /// The timeout for listing the topics. It also limits the interval between listings while no topic matches.
+    /// The timeout for listing the topics. This value also limits the interval between listings while no topic matches.
     private static let retryInterval = Duration.seconds(10)
 
     private let pattern: CapturingPattern

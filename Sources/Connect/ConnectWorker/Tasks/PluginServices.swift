@@ -4,7 +4,7 @@ internal import Model
 internal import Platform
 internal import Telemetry
 
-/// The worker's services for one instance of a plug-in. It is confined to the plug-in's thread.
+/// The worker's services for one instance of a plug-in. This object is confined to the plug-in's thread.
 final class PluginServices: ConnectorContext {
     /// The maximum number of characters of a retriable error in a status.
     private static let retryCauseLengthMax = 2_000

@@ -5,8 +5,8 @@ internal import ConnectCore
 internal import Model
 internal import Records
 
-/// The retries, error tolerance, error log and dead-letter topic of one task (KIP-298). It corresponds to Kafka's
-/// `RetryWithToleranceOperator` and its reporters.
+/// The retries, error tolerance, error log and dead-letter topic of one task (KIP-298). This class corresponds to
+/// Kafka's `RetryWithToleranceOperator` and its reporters.
 final class RecordErrorHandler {
     /// The record that an error belongs to.
     enum Origin {

@@ -24,8 +24,8 @@ struct RecordFailure: Error {
     let error: ConnectError
 }
 
-/// The converters and transforms of one task. It corresponds to Kafka's `TransformationChain`, and to the conversion
-/// methods of its task classes.
+/// The converters and transforms of one task. This class corresponds to Kafka's `TransformationChain`, and to the
+/// conversion methods of Kafka's task classes.
 final class RecordPipeline {
     /// A transform and its predicate.
     struct Step {

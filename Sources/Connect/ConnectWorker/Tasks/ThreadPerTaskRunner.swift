@@ -5,8 +5,8 @@ internal import Platform
 internal import Ports
 internal import Telemetry
 
-/// The `ConnectorAndTaskRunner` that gives each connector and task a thread of its own, because plug-ins block. It is
-/// confined to the herder's event loop.
+/// The `ConnectorAndTaskRunner` that gives each connector and task a thread of its own, because plug-ins block. The
+/// runner is confined to the herder's event loop.
 final class ThreadPerTaskRunner: ConnectorAndTaskRunner {
     /// The minimum time between two writes of a task's progress to the status topic.
     private static let activityInterval = Duration.seconds(2)

@@ -158,7 +158,7 @@ final class WorkerMetrics: Sendable {
         startups.withLock { $0[Startup(isTask: job.isTask, succeeded: succeeded), default: 0] += 1 }
     }
 
-    /// Clears the activity and the gauges of a task that has ended. Its counters remain.
+    /// Clears the activity and the gauges of a task that has ended. The task's counters remain.
     func runEnded(of job: Job) {
         update(job) { task in
             task.enter(.unassigned, now: SystemClock.monotonic())

@@ -6,8 +6,8 @@ internal import Platform
 internal import Records
 internal import Telemetry
 
-/// The driver of a sink task, which performs the steps of a `SinkTaskStateMachine` on the task's thread. It is also the
-/// task's context.
+/// The driver of a sink task, which performs the steps of a `SinkTaskStateMachine` on the task's thread. The driver is
+/// also the task's context.
 final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordReporter {
     let services: PluginServices
     private let control: TaskThreadControl

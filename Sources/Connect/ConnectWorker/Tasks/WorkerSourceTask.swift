@@ -7,8 +7,8 @@ internal import Platform
 internal import Ports
 internal import Telemetry
 
-/// The driver of a source task, which performs the steps of a `SourceTaskStateMachine` on the task's thread. It is also
-/// the task's context.
+/// The driver of a source task, which performs the steps of a `SourceTaskStateMachine` on the task's thread. The driver
+/// is also the task's context.
 final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, TransactionContext {
     private static let keepAliveInterval = Duration.seconds(1)
     private static let stallTimeout = Duration.seconds(30)

@@ -1,7 +1,8 @@
 internal import ClientRuntime
 internal import Model
 
-/// The pure functions from `Evidence` to findings. They extend the checks of `martlet doctor` with measured progress.
+/// The pure functions from `Evidence` to findings. These functions extend the checks of `martlet doctor` with measured
+/// progress.
 enum ExplanationChecks {
     /// The maximum number of members, replicas or transactions that are reported individually.
     static let mentionsMax = 5

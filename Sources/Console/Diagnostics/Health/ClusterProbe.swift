@@ -5,9 +5,9 @@ internal import Platform
 /// A health check of a cluster that finishes within seconds, whatever state the cluster is in.
 ///
 /// Each round sends DescribeCluster and then DescribeQuorum to the bootstrap servers and to every unfenced
-/// broker, in parallel. The probe uses only standard requests, so it also works against Apache Kafka. It has
-/// its own connections, because a request that a broker forwards to a lost quorum blocks its connection.
-/// Callers run one round at a time.
+/// broker, in parallel. The probe uses only standard requests, so it also works against Apache Kafka. The probe has its
+/// own connections, because a request that a broker forwards to a lost quorum blocks its connection. Callers run one
+/// round at a time.
 package actor ClusterProbe {
     /// The result of probing the cluster once.
     package enum Outcome: Sendable {
@@ -44,8 +44,8 @@ package actor ClusterProbe {
     private let configuration: ClientConfiguration
     private let runtime: ClientRuntime
     private var connections: [ServerAddress: Admin] = [:]
-    /// The brokers that the previous probe round discovered. They keep the probe working when the bootstrap servers
-    /// fail.
+    /// The brokers that the previous probe round discovered. These addresses keep the probe working when the bootstrap
+    /// servers fail.
     private var knownBrokers: [ServerAddress] = []
     private var failingSince: [ServerAddress: Instant] = [:]
     /// The authorization error of DescribeQuorum, if any. The probe does not repeat a denied request, because that

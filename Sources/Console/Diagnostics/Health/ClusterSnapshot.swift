@@ -37,8 +37,8 @@ package struct ClusterSnapshot: Sendable {
 
     }
 
-    /// One broker's replication configs, such as replication factors. Their valid range depends on the number of
-    /// brokers.
+    /// One broker's replication configs, such as replication factors. The valid range of these configs depends on the
+    /// number of brokers.
     package struct BrokerReplicationConfigs: Sendable {
         package let broker: BrokerID
         package let settings: [String: Int]

@@ -137,8 +137,8 @@ package struct ProbeRound: Sendable {
         }
     }
 
-    /// Returns true if an unreachable broker appears to be running. This distinguishes a wrong advertised address from
-    /// a dead broker, which cause the same connection error.
+    /// Returns true if an unreachable broker appears to be running. The result distinguishes a wrong advertised address
+    /// from a dead broker, although both cause the same connection error.
     private func isRunning(
         _ node: NodeDescription, failingFor: Duration, _ snapshot: ClusterSnapshot
     ) -> Bool {

@@ -21,7 +21,8 @@ struct LoginRequest: Sendable {
     /// The password, the token, or the private key and its certificates in PEM format.
     private let secret: String
 
-    /// The user whose password the request may be guessing. It is nil for tokens and keys, which cannot be guessed.
+    /// The user whose password the request may be guessing. The value is nil for tokens and keys, which cannot be
+    /// guessed.
     var passwordUser: Identifier? {
         guard case .password? = methods.first else { return nil }
         return Identifier(name)

@@ -2,7 +2,8 @@ internal import Model
 
 /// A limit on the number of API requests that run at the same time. The limiter performs no I/O.
 ///
-/// A user who has logged in may use half of each limit, so that one user cannot keep the others out.
+/// Each kind of request has its own limit. A user who has logged in may use half of each limit, so that one user cannot
+/// keep the others out.
 struct RequestLimiter {
     /// The kinds of requests, by the memory that they need.
     enum Kind {

@@ -1,6 +1,6 @@
 // Applies the light or dark theme. This is a classic script, so that it runs before the first paint.
 //
-// The theme follows the operating system until the user selects one, which dispatches a `selecttheme` event.
+// The theme follows the operating system until the user selects a theme, which dispatches a `selecttheme` event.
 
 (() => {
   const STORAGE_KEY = 'martlet.theme';

@@ -2,7 +2,7 @@ internal import ClientRuntime
 internal import Model
 internal import TextFormats
 
-/// The routes about Connect. They call the REST API of the configured workers and no other URL.
+/// The routes about Connect. These routes call the REST API of the configured workers and no other URL.
 ///
 /// Connect has no ACLs of its own, so these routes require an ACL on the Kafka cluster: Describe and
 /// DescribeConfigs to read, and Alter to change a connector.

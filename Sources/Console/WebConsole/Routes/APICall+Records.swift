@@ -11,7 +11,7 @@ internal import TextFormats
 /// The routes that read and write records.
 extension APICall {
     private static let patternBytesMax = 1_000
-    /// The pause before each read while a page follows a topic. It bounds the cost of following a busy topic.
+    /// The pause before each read while a page follows a topic. The pause bounds the cost of following a busy topic.
     private static let followInterval = Duration.milliseconds(250)
     private static let followRounds = 4
 

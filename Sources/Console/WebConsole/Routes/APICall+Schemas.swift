@@ -5,8 +5,8 @@ internal import TextFormats
 
 /// The routes about the schema registry.
 ///
-/// The registry receives the user's credentials. It may have no authorization of its own, so the console also requires
-/// the Describe permission on a subject's topic or on the cluster.
+/// The registry receives the user's credentials. The registry may have no authorization of its own, so the console also
+/// requires the Describe permission on a subject's topic or on the cluster.
 extension APICall {
     func registry() throws(APIError) -> RegistryConnection {
         guard let registry = identity.registry else {

@@ -37,9 +37,10 @@ public struct ConsoleSettings: Sendable {
     /// The time without a request after which a session ends.
     public var sessionTimeout = Duration.minutes(30)
     public var sessionsMax = 64
-    /// The memory limit of the process in bytes, or nil if there is none. It lowers the limits on requests and records.
+    /// The memory limit of the process in bytes, or nil if there is none. A memory limit lowers the limits on requests
+    /// and records.
     public var memoryBytesMax: Int?
-    /// A folder whose files take precedence over the embedded assets. It is read on every request.
+    /// A folder whose files take precedence over the embedded assets. The folder is read on every request.
     public var assetDirectory: String?
     /// The version of Martlet, which the pages show.
     public var version = ""

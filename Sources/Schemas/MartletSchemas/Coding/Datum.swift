@@ -17,7 +17,8 @@ enum Datum {
     /// The maximum nesting depth of an encoded value. The limit also stops the encoding of a reference cycle.
     static let depthMax = 100
 
-    /// The contents of `bytes`, or of an array of small integers, which is how Foundation's `Data` encodes itself.
+    /// The bytes of a `bytes` datum or of an array of integers from 0 to 255, or nil for any other datum. Foundation's
+    /// `Data` encodes itself as such an array.
     var bytes: [UInt8]? {
         if case .bytes(let bytes) = self { return bytes }
         guard case .array(let elements) = self else { return nil }

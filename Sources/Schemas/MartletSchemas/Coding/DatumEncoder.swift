@@ -8,7 +8,8 @@ extension Datum {
     }
 }
 
-/// An `Encoder` that builds a `Datum`. It is a class because containers fill it after their parent has stored it.
+/// An `Encoder` that builds a `Datum`. The encoder is a class because containers fill the encoder after its parent has
+/// stored it.
 private final class DatumEncoder: TreeEncoder {
     let codingPath: [any CodingKey]
     private var scalar: Datum?

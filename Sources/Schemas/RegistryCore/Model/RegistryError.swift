@@ -2,7 +2,7 @@ internal import TextFormats
 
 /// A failed request, with the error code that Confluent's registry returns in the same situation.
 public struct RegistryError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The `error_code` of a response. Its first three digits are the HTTP status.
+    /// The `error_code` of a response. The first three digits of the code are the HTTP status.
     public enum Code: Int, Sendable {
         case badRequest = 400
         case unauthorized = 401

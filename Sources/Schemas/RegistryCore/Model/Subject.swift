@@ -3,7 +3,7 @@ public import Model
 /// A subject and its context. An empty name denotes the context itself, as the scope of a configuration or a mode.
 public struct Subject: Hashable, Comparable, Sendable, CustomStringConvertible {
     static let defaultContext: Identifier = "."
-    /// The context whose configuration and mode are the defaults of all contexts. It has no subjects.
+    /// The context whose configuration and mode are the defaults of all contexts. This context has no subjects.
     static let globalContext: Identifier = ".__GLOBAL"
     /// The default context as a scope. `/config` and `/mode` without a subject apply to this scope.
     static let root = Subject(context: defaultContext, name: "")

@@ -7,8 +7,8 @@ internal import Records
 internal import Wire
 internal import WireMessages
 
-/// The producer of the schemas topic. It encodes its own batches, because `WriterFence` chooses the producer ID,
-/// the epoch and the sequence numbers.
+/// The producer of the schemas topic. The producer encodes its own batches, because `WriterFence` chooses the producer
+/// ID, the epoch and the sequence numbers.
 final class FencedBatchProducer {
     private static let attemptTimeout = Duration.seconds(5)
     private static let retryBackoff = Duration.milliseconds(100)

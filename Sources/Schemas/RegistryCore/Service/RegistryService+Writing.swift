@@ -85,8 +85,8 @@ extension RegistryService {
 // MARK: - Writing
 
 extension RegistryService {
-    /// Advances the first change in the write queue. Its records are appended only if this instance holds the fence and
-    /// the store has not changed since the records were computed.
+    /// Advances the first change in the write queue. The change's records are appended only if this instance holds the
+    /// fence and the store has not changed since the records were computed.
     private func processNextWrite() {
         writeQueue.removeFirst(writeQueue.prefix { $0.request.isDone }.count)
         guard let (pending, change) = writeQueue.first else { return }

@@ -5,7 +5,8 @@ internal import Synchronization
 extension SchemaStore {
     /// Parses a schema with all its direct and indirect references.
     ///
-    /// - Parameter isNew: True for a schema that is being registered. It must not refer to soft-deleted versions.
+    /// - Parameter isNew: True for a schema that is being registered. Such a schema must not refer to soft-deleted
+    ///   versions.
     func parse(_ content: SchemaContent, in context: Identifier, isNew: Bool) throws(RegistryError)
         -> AnySchema
     {
@@ -44,7 +45,7 @@ extension SchemaStore {
 private struct ReferenceResolver {
     private static let depthMax = 100
     private static let countMax = 1_000
-    /// The limit on the references that are followed, including those whose name has already been resolved.
+    /// The limit on the references that are followed, including the references whose name has already been resolved.
     private static let linksMax = 50_000
     private static let bytesMax = 16 << 20
 

@@ -46,7 +46,7 @@ public struct SchemaStore: Sendable {
 
     /// The number of records that have been applied, except for claims. Equal revisions mean equal states.
     public private(set) var revision = 0
-    /// The versions of each subject in ascending order, including soft-deleted ones. No list is empty.
+    /// The versions of each subject in ascending order, including soft-deleted versions. No list is empty.
     private(set) var subjects = ShardedDictionary<Subject, [StoredVersion]>()
     /// The registrations of each schema ID, one for each context that uses the ID.
     private(set) var registrations = ShardedDictionary<Int32, [Registration]>()
@@ -69,7 +69,7 @@ public struct SchemaStore: Sendable {
 
     public init() {}
 
-    /// The number of subjects, including soft-deleted ones.
+    /// The number of subjects, including soft-deleted subjects.
     public var subjectCount: Int { subjects.count }
 
     /// Applies a record of the schemas topic.

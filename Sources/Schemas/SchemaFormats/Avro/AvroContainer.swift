@@ -1,7 +1,7 @@
 /// An incremental writer of an Avro object container file. The file is the concatenation of all bytes that the
 /// methods return. Equal input gives equal bytes.
 public struct AvroContainerWriter: Sendable {
-    /// The uncompressed size at which a block ends. It is Java's default sync interval.
+    /// The uncompressed size at which a block ends. The value is the default sync interval of Avro's Java library.
     private static let blockBytes = 64_000
     /// The number of records at which a block ends, because a record may occupy no bytes.
     private static let blockRecordsMax = 10_000

@@ -1,6 +1,6 @@
 internal import TextFormats
 
-/// An annotation that gives a primitive or fixed type a further meaning. It does not change the encoding.
+/// An annotation that gives a primitive or fixed type a further meaning. The annotation does not change the encoding.
 public enum AvroLogicalType: Hashable, Sendable {
     /// The unit of a time or a timestamp. The raw value is the suffix of the logical type's name.
     public enum Unit: String, Hashable, Sendable, CaseIterable {

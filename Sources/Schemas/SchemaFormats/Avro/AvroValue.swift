@@ -1,4 +1,4 @@
-/// A value of an Avro type. It contains no names, so only its schema gives it a meaning.
+/// A value of an Avro type. The value contains no names, so only its schema gives it a meaning.
 public enum AvroValue: Hashable, Sendable {
     case null
     case boolean(Bool)

@@ -1,4 +1,4 @@
-/// A reader of the primitives of Avro's binary encoding. It checks every length against the remaining input.
+/// A reader of the primitives of Avro's binary encoding. The reader checks every length against the remaining input.
 struct BinaryInput {
     private let bytes: ArraySlice<UInt8>
     private var index: Int

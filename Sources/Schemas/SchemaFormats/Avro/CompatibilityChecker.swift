@@ -1,7 +1,7 @@
 internal import TextFormats
 
-/// The check that a reader's schema can read all data of a writer's schema. Its verdicts and the kinds of difference
-/// are those of Apache Avro's `SchemaCompatibility`.
+/// The check that a reader's schema can read all data of a writer's schema. The verdicts and the kinds of difference
+/// are the same as in Apache Avro's `SchemaCompatibility`.
 ///
 /// The checker visits each pair of types once, breadth first and without recursion, because named types can form
 /// cycles and chains of any length.

@@ -1,6 +1,6 @@
 /// A schema that cannot be parsed, refers to something that does not exist, or exceeds a limit.
 public struct SchemaError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The cause, with its position in the schema if there is one.
+    /// The cause, with its position in the schema if the position is known.
     public var description: String
 
     public init(_ description: String) { self.description = description }

@@ -24,8 +24,8 @@ public enum SchemaIdentifier: Hashable, Sendable {
 
 /// Confluent's wire format for keys and values that have a registered schema.
 ///
-/// The identifier is either the byte 0 and a big-endian ID, or the byte 1 and a GUID. It is in front of the payload, or
-/// in the header `__key_schema_id` or `__value_schema_id`.
+/// The identifier is either the byte 0 and a big-endian ID, or the byte 1 and a GUID. The identifier is in front of the
+/// payload, or in the header `__key_schema_id` or `__value_schema_id`.
 public enum SchemaFraming {
     public static let keyHeader = "__key_schema_id"
     public static let valueHeader = "__value_schema_id"

@@ -45,7 +45,7 @@ package import StreamsCore
         return statistics
     }
 
-    /// Returns the path of a task's database. It differs from Kafka Streams' paths, so both libraries can share
+    /// Returns the path of a task's database. The path differs from Kafka Streams' paths, so both libraries can share
     /// `state.dir`.
     private static func databasePath(in directory: String) -> String {
         directory + "/martlet-rocksdb"

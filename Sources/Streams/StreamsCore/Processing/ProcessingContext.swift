@@ -104,7 +104,7 @@ public class ProcessingContext {
         task.quietInputHooks.append((processorName, callback))
     }
 
-    /// Calls `callback` in every commit, after the record caches were flushed. It may write to stores.
+    /// Calls `callback` in every commit, after the record caches were flushed. The callback may write to stores.
     package final func beforeCommit(_ callback: @escaping () throws -> Void) {
         task.commitHooks.append((processorName, { _ in try callback() }))
     }
@@ -119,7 +119,8 @@ public class ProcessingContext {
         return object
     }
 
-    /// A value that is committed with the task's input offsets (Kafka's `ProcessorMetadata`). It must never decrease.
+    /// A value that is committed with the task's input offsets (Kafka's `ProcessorMetadata`). The value must never
+    /// decrease.
     package final subscript(metadata key: String) -> Int64? {
         get { task.processorMetadata[key] }
         set { task.processorMetadata[key] = newValue }
@@ -217,8 +218,8 @@ protocol AnyProcessorNode: AnyObject {
     func close() throws
 }
 
-/// A processor or a sink in one task. It applies the processing error handler, so that a skipped record affects only
-/// this node and its descendants.
+/// A processor or a sink in one task. The node applies the processing error handler, so that a skipped record affects
+/// only this node and its descendants.
 final class ProcessorNode<Key, Value>: AnyProcessorNode {
     let name: String
     private let processor: any Processor<Key, Value>

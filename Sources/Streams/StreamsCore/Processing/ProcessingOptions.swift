@@ -1,4 +1,4 @@
-/// The settings that determine how tasks process records. The defaults are those of Kafka Streams.
+/// The settings that determine how tasks process records. The defaults are the same as in Kafka Streams.
 public struct ProcessingOptions: Sendable {
     /// The prefix of all internal topics, and the group ID (`application.id`).
     public var applicationID: String
@@ -16,10 +16,10 @@ public struct ProcessingOptions: Sendable {
     /// The timestamp policy of sources without their own extractor (`default.timestamp.extractor`).
     public var timestampPolicy = TimestampPolicy.failOnInvalid
 
-    /// The time without input after which stream time follows the wall clock, so that windows close. It applies only
-    /// while the brokers confirm that the task has read all its inputs, and ignores the lag of upstream tasks. Records
-    /// that arrive afterwards can be late, so results then depend on timing.
-    /// At nil, only records advance stream time, as in Kafka.
+    /// The time without input after which stream time follows the wall clock, so that windows close. The timeout
+    /// applies only while the brokers confirm that the task has read all its inputs, and ignores the lag of upstream
+    /// tasks. Records that arrive afterwards can be late, so results then depend on timing. If the value is nil, only
+    /// records advance stream time, as in Kafka.
     public var quietInputTimeout: Duration?
 
     /// The minimum wall-clock time between two searches for closed windows by joins and emit-on-close aggregations.

@@ -24,7 +24,8 @@ public protocol Processor<Key, Value>: SendableMetatype {
     /// - Throws: Any error, which the task passes to ``ProcessingOptions/processingErrorHandler``.
     func process(_ record: StreamRecord<Key, Value>) throws
 
-    /// Releases the processor's resources when its task closes. It must not forward records or write to stores.
+    /// Releases the processor's resources when its task closes. This method must not forward records or write to
+    /// stores.
     /// - Throws: Any error, which the task reports as a ``StreamsError`` of the kind `lifecycle`.
     func close() throws
 }
@@ -45,7 +46,8 @@ public protocol FixedKeyProcessor<Key, Value>: SendableMetatype {
     /// - Throws: Any error, which the task passes to ``ProcessingOptions/processingErrorHandler``.
     func process(_ record: FixedKeyRecord<Key, Value>) throws
 
-    /// Releases the processor's resources when its task closes. It must not forward records or write to stores.
+    /// Releases the processor's resources when its task closes. This method must not forward records or write to
+    /// stores.
     /// - Throws: Any error, which the task reports as a ``StreamsError`` of the kind `lifecycle`.
     func close() throws
 }

@@ -56,7 +56,8 @@ package struct OutputOrigin: Sendable {
     package var input: InputPosition?
 }
 
-/// The destination of the records that a task produces. It must keep their order within each partition.
+/// The destination of the records that a task produces. The collector must keep the order of the records within each
+/// partition.
 package protocol RecordCollector: AnyObject {
     /// Accepts a record without blocking. An error stops the task.
     func send(_ record: consuming OutputRecord) throws

@@ -2,8 +2,8 @@ internal import Serialization
 
 /// The deserializer of one input partition, which holds the partition's next record in deserialized form.
 ///
-/// The reader stores closures because the compiler can specialize closures for the application's types. It cannot
-/// specialize the protocol conformance of a generic type.
+/// The reader stores closures because the compiler can specialize closures for the application's types. The compiler
+/// cannot specialize the protocol conformance of a generic type.
 struct SourceReader {
     /// Deserializes `record` and returns its timestamp, or nil if the record is dropped. The task's record context
     /// must describe `record`.

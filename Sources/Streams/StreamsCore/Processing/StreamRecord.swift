@@ -110,7 +110,7 @@ public struct InputPosition: Hashable, Sendable, CustomStringConvertible {
     public var description: String { "topic \(topic), partition \(partition), offset \(offset)" }
 }
 
-/// The identifier of a task, which runs one sub-topology for one partition number. It prints as `0_3`.
+/// The identifier of a task, which runs one sub-topology for one partition number. The identifier prints as `0_3`.
 public struct StreamTaskID: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The ID of the sub-topology that the task runs.
     public let subtopology: Int

@@ -1,6 +1,7 @@
 public import Serialization
 
-/// An error that occurred while a task handled a record. It identifies the task, the processor and the input record.
+/// An error that occurred while a task handled a record. The error identifies the task, the processor and the input
+/// record.
 public struct StreamsError: Error, CustomStringConvertible {
     /// The processing step in which a task failed.
     public enum Kind: Hashable, Sendable {

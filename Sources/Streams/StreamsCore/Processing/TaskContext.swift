@@ -15,7 +15,7 @@ final class TaskContext: ChangelogWriter {
     let options: ProcessingOptions
     let state: TaskState
     let stores: StoreContext
-    /// The destination of output records. It is nil in a global task, which produces no records.
+    /// The destination of output records. The collector is nil in a global task, which produces no records.
     let collector: (any RecordCollector)?
     /// Returns a store for a processor, or nil if the processor may not use it.
     var findStore: (_ store: String, _ processor: String) -> (ErasedStoreDefinition, StoreAccess)? =

@@ -1,7 +1,7 @@
 /// The task that applies all partitions of the global topics to the global stores.
 ///
-/// The global task must run on the same thread as the tasks that read its stores. Its offsets are committed with the
-/// stores, not to the group.
+/// The global task must run on the same thread as the tasks that read its stores. The global task's offsets are
+/// committed with the stores, not to the group.
 package final class GlobalTask {
     package let subtopology: Subtopology
     package let state: TaskState

@@ -1,7 +1,7 @@
 /// A task that applies changelog records to its stores and runs no processors.
 ///
-/// The runtime uses it for standby and warm-up tasks, and for the restoration of an active task. It then passes `state`
-/// to a `StreamTask`.
+/// The runtime uses this class for standby and warm-up tasks, and for the restoration of an active task. After the
+/// restoration, the runtime passes `state` to a `StreamTask`.
 package final class StandbyTask {
     /// A changelog of the task, in the partition `id.partition`.
     package struct Changelog: Hashable, Sendable {

@@ -131,8 +131,8 @@ package final class StreamTask {
 
     // MARK: Processing
 
-    /// Processes up to `limit` records and runs the stream-time punctuations that become due. It stops early if the
-    /// task must wait for an input or if a processor requests a commit. Returns the number of records.
+    /// Processes up to `limit` records and runs the stream-time punctuations that become due. This method stops early
+    /// if the task must wait for an input or if a processor requests a commit. Returns the number of processed records.
     package func process(limit: Int, now: Int64) throws(StreamsError) -> Int {
         context.wallClockTime = now
         var count = 0
@@ -232,7 +232,8 @@ package final class StreamTask {
     package var isCommitRequested: Bool { context.isCommitRequested }
 
     /// Flushes the record caches, which can produce records, and returns the input offsets to commit. The caller must
-    /// not process records or advance the wall clock until it has called `completeCommit`. It may add records.
+    /// not process records or advance the wall clock until it has called `completeCommit`. The caller may still add
+    /// records.
     package func prepareCommit() throws(StreamsError) -> [InputOffset] {
         try flushCaches()
         for hook in context.commitHooks {

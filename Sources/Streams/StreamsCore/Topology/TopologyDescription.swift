@@ -1,4 +1,4 @@
-/// The structure of a topology. It prints in the format of Kafka's `Topology.describe()`.
+/// The structure of a topology. The description prints in the format of Kafka's `Topology.describe()`.
 public struct TopologyDescription: Hashable, Sendable, CustomStringConvertible {
     /// The description of one source, processor or sink.
     public struct Node: Hashable, Sendable {

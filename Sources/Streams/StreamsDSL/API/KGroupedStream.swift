@@ -195,8 +195,9 @@ public struct SessionWindowedKStream<Key, Value> {
         group.reduce(kind, kind.handler, as: materialized, named: named, combine)
     }
 
-    /// Folds the values of each session. For each record, `merge` first folds the adjacent sessions into the initial
-    /// value. Without `onTombstone`, a tombstone leaves the aggregate unchanged.
+    /// Aggregates the values of each session. For each record, `merge` first combines the initial value with the
+    /// aggregates of the sessions that the record joins, and `add` then adds the record's value. Without `onTombstone`,
+    /// a tombstone leaves the aggregate unchanged.
     public func aggregate<Aggregate>(
         from initial: @autoclosure @escaping @Sendable () -> Aggregate,
         as materialized: Materialized<Key, Aggregate>? = nil, named: String? = nil,

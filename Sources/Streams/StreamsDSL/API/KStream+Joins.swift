@@ -63,7 +63,7 @@ extension KStream {
             }
     }
 
-    /// Joins each record with the row of its key, or with nil if no row matches.
+    /// Joins each record with the table row that has the same key, or with nil if no row matches.
     public func leftJoin<Row, Result>(
         table: KTable<Key, Row>, grace: Duration? = nil, named: String? = nil,
         key: Serde<Key>? = nil, value: Serde<Value>? = nil,

@@ -63,7 +63,7 @@ struct SubscriptionResponse<Value> {
                 }
                 var response = SubscriptionResponse(
                     hash: start == 1 ? nil : Array(bytes[1..<start]))
-                // As in Kafka, an empty foreign value cannot be distinguished from a missing one.
+                // As in Kafka, an empty foreign value cannot be distinguished from a missing value.
                 if start < bytes.count {
                     response.value = try inner.deserialize(Array(bytes[start...]), context: context)
                 }

@@ -33,7 +33,7 @@ final class GraphNode {
     var outputType: ObjectIdentifier?
     /// The operator's position in the order in which operators are added to the topology.
     var priority = 0
-    /// Whether the operator's table is versioned, or nil if it inherits this from its parents.
+    /// Whether the operator's table is versioned, or nil if the operator inherits this property from its parents.
     var isOutputVersioned: Bool?
     /// For a windowed aggregation, the time in milliseconds between the end of a window and its closing.
     var grace: Int64?

@@ -29,8 +29,8 @@ struct TableView<Key, Value>: Sendable {
     }
 }
 
-/// The output of an operator that writes a store. It forwards each update either at once or when the update leaves
-/// the record cache (Kafka's `TimestampedTupleForwarder`).
+/// The output of an operator that writes a store. This type forwards each update either at once or when the update
+/// leaves the record cache (Kafka's `TimestampedTupleForwarder`).
 struct UpdateForwarder<Key, Value> {
     typealias Listener = (StoreUpdate<Key, Value>) throws -> Void
 

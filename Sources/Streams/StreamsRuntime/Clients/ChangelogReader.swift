@@ -8,8 +8,8 @@ final class ChangelogCursor {
     let task: StreamTaskID
     let store: String
     let partition: TopicPartition
-    /// True if the changelog is an input topic. Its records from `endOffset` on are unprocessed and must not be
-    /// applied.
+    /// True if the changelog is an input topic. In that case, the records from `endOffset` on are unprocessed and must
+    /// not be applied.
     let isBounded: Bool
     /// The offset in the local state when the task was opened.
     let startOffset: Int64?

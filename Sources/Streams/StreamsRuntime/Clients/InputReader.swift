@@ -57,7 +57,7 @@ final class InputBuffer {
     }
 }
 
-/// The consumer of a thread's input partitions. It pauses a partition whose buffer is full.
+/// The consumer of a thread's input partitions. This class pauses a partition whose buffer is full.
 final class InputReader {
     /// The largest buffer of one partition, in bytes.
     private static let partitionBytesMax = 4 << 20

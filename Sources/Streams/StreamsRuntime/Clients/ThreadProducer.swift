@@ -224,8 +224,8 @@ final class ThreadProducer {
         hasOpenTransaction = true
     }
 
-    /// Closes the producer and calls `then`. It first aborts an open transaction or delivers the buffered records, and
-    /// waits at most `limit` for that to finish.
+    /// Closes the producer and calls `then`. This method first aborts an open transaction or delivers the buffered
+    /// records, and waits at most `limit` for that to finish.
     func close(within limit: Duration, then: @escaping () -> Void) {
         let loop = client.loop
         var timer: TimerID?

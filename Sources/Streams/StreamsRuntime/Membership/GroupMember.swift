@@ -3,7 +3,7 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// The driver of a `MembershipStateMachine`. It runs on the control loop, so that heartbeats continue while the
+/// The driver of a `MembershipStateMachine`. The driver runs on the control loop, so that heartbeats continue while the
 /// member's thread is busy.
 final class GroupMember {
     typealias Effect = MembershipStateMachine.Effect

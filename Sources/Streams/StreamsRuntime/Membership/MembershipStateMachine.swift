@@ -38,7 +38,7 @@ package struct MembershipStateMachine {
         case left
     }
 
-    /// The number of requests after which a member stops trying to leave. Its session then expires.
+    /// The number of requests after which a member stops trying to leave. The member's session then expires.
     private static let leaveAttemptsMax = 3
 
     package private(set) var state = State.joining

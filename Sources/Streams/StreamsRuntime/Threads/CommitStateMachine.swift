@@ -35,7 +35,8 @@ package struct CommitStateMachine {
         (step, startTime, notBefore) = (.flush, now, now)
     }
 
-    /// Returns the step to perform, or nil if none is due. Its result goes to `stepSucceeded` or `stepFailed`.
+    /// Returns the step to perform, or nil if no step is due. The caller reports the step's result to `stepSucceeded`
+    /// or `stepFailed`.
     package mutating func takeDueStep(now: Instant) -> Step? {
         guard let time = notBefore, now >= time else { return nil }
         notBefore = nil
@@ -73,7 +74,7 @@ package struct CommitStateMachine {
     }
 }
 
-/// The retry policy of a thread that restarts its tasks after failures. It sets the backoff and the time limit.
+/// The retry policy of a thread that restarts its tasks after failures. The policy sets the backoff and the time limit.
 package struct RecoveryPolicy {
     private let timeout: Duration
     private var failures: (start: Instant, last: Instant, count: Int)?

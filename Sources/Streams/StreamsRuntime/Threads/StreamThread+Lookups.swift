@@ -35,7 +35,7 @@ extension StreamThread {
     func startLookups(_ producer: ThreadProducer) throws {
         guard phase == .running else { return }
         if lookups.isDue(.metadata, now: now) { fetchMetadata() }
-        // A previous producer of this thread may have an open transaction until the new one is ready.
+        // A previous producer of this thread may have an open transaction until the new producer is ready.
         if lookups.isDue(.committedOffsets, now: now), producer.isReady { fetchCommittedOffsets() }
         if lookups.isDue(.standbyLimits, now: now) { fetchStandbyLimits() }
         if lookups.isDue(.endOffsets, now: now) { fetchEndOffsets() }

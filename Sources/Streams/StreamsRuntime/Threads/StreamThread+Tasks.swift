@@ -22,7 +22,7 @@ extension StreamThread {
         phase == .stopping || task.needsReopening || membership?.assignment[task.id] != task.role
     }
 
-    /// Closes the revoked tasks once they have committed, and opens the newly assigned ones.
+    /// Closes the revoked tasks once they have committed, and opens the newly assigned tasks.
     func reconcile(_ producer: ThreadProducer) throws {
         if global == nil, phase == .running { try openGlobalTask() }
         let revoked = tasks.filter(isRevoked)

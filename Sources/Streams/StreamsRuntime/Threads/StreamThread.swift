@@ -44,7 +44,7 @@ final class StreamThread {
         thread: index, settings: context.settings, runtime: runtime, log: log, wake: waker)
     private(set) lazy var changelogs = ChangelogReader(
         thread: index, settings: context.settings, runtime: runtime, log: log, wake: waker)
-    /// The thread's producer. It is nil after a failure, until the thread recovers.
+    /// The thread's producer. The producer is nil after a failure, until the thread recovers.
     private(set) var producer: ThreadProducer?
 
     private(set) var phase = Phase.running

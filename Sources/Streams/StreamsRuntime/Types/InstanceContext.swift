@@ -88,7 +88,7 @@ package struct InstanceSettings: Sendable {
 
 /// The event loops, file system and store backends of an instance. The simulator supplies simulated versions.
 package struct InstanceEnvironment: Sendable {
-    /// The event loop for heartbeats and for the instance's life cycle. It never runs processors.
+    /// The event loop for heartbeats and for the instance's life cycle. This event loop never runs processors.
     package let control: ClientRuntime
     /// Returns the event loop of the processing thread with this index. The loop must outlive the instance.
     package let processingLoop: @Sendable (_ index: Int) throws -> ClientRuntime

@@ -32,7 +32,7 @@ public struct QueryResult<Value: Sendable>: Sendable {
     public let partition: Int32
     /// True if the task is a standby or is still restoring.
     public let isStale: Bool
-    /// The last input offsets that the result reflects. It is empty for a stale read and for a global store.
+    /// The last input offsets that the result reflects. The list is empty for a stale read and for a global store.
     public let position: [InputPosition]
 }
 
@@ -71,7 +71,8 @@ public struct QueryError: Error, Hashable, Sendable, CustomStringConvertible {
 public struct KeyLocation: Hashable, Sendable {
     /// The partition that contains the key, or -1 for a global store.
     public let partition: Int32
-    /// The host of the active task. It is nil during a rebalance, or if that instance has no `application.server`.
+    /// The host of the active task. The value is nil during a rebalance, or if the active task's instance has no
+    /// `application.server`.
     public let activeHost: HostInfo?
     /// The hosts that have a standby task for the partition.
     public let standbyHosts: [HostInfo]

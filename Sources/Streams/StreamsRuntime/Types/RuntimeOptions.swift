@@ -12,7 +12,7 @@ public enum ProcessingGuarantee: Hashable, Sendable {
 public enum UncaughtErrorResponse: Hashable, Sendable {
     /// Restarts the thread's tasks from their last commit, after a backoff.
     case replaceThread
-    /// Stops this instance. Its tasks move to the other instances.
+    /// Stops this instance. The instance's tasks move to the other instances.
     case stopInstance
     /// Stops this instance, and requests through the group that all other instances stop.
     case stopApplication

@@ -39,7 +39,7 @@ public struct ChangelogProgress: Hashable, Sendable {
     public var lag: Int64? { endOffset.map { max($0 - (offset ?? 0), 0) } }
 }
 
-/// A notification from a running application. It replaces Kafka's state, restore and standby listeners.
+/// A notification from a running application. These events replace Kafka's state, restore and standby listeners.
 public enum StreamsEvent: Hashable, Sendable {
     /// The instance has changed its life cycle state.
     case stateChanged(from: ApplicationState, to: ApplicationState)

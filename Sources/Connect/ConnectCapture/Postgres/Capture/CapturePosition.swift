@@ -2,7 +2,8 @@ internal import ConnectAPI
 internal import SQLClient
 internal import TextFormats
 
-/// The position up to which the task has returned events. It is stored in Debezium's offset format, with extra members.
+/// The position up to which the task has returned events. The position is stored in Debezium's offset format, with
+/// extra members.
 ///
 /// Transactions arrive in commit order, so the LSNs of changes are ordered only within a transaction. The rows of one
 /// COPY share an LSN. The position is therefore the end of the last complete transaction and the progress in the next.

@@ -174,7 +174,8 @@ struct ReplicationSetup {
 
     /// Checks `position` against the replication slot, and creates the slot if it does not exist.
     ///
-    /// - Returns: the name of the snapshot that a new slot exports. It is valid until `replication` is used again.
+    /// - Returns: the name of the snapshot that a new slot exports. The snapshot is valid until `replication` is used
+    ///   again.
     /// - Throws: a fatal error if changes after `position` are no longer available.
     func prepareSlot(on replication: PostgresConnection, position: inout CapturePosition) throws
         -> String?

@@ -8,7 +8,7 @@ struct TableDefinition {
         var defaultExpression: String?
     }
 
-    /// The columns, except for generated ones, which pgoutput omits.
+    /// The columns, except for generated columns, which pgoutput omits.
     var columns: [Column] = []
     /// The columns of the primary key, or else of the replica identity or of another unique index.
     var key: [String] = []

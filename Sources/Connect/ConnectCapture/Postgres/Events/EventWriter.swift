@@ -89,7 +89,7 @@ final class EventWriter {
     /// Writes a change event. A tombstone follows a delete event, unless `tombstones.on.delete` is false.
     ///
     /// - Parameter blocks: the event's fields `source` and `transaction`.
-    /// - Parameter extraHeaders: the headers in addition to those of every event.
+    /// - Parameter extraHeaders: the headers in addition to the headers that every event has.
     func write(
         _ operation: Operation, to table: CapturedTable,
         rows: (before: CapturedTable.Row?, after: CapturedTable.Row?),

@@ -132,7 +132,7 @@ final class PostgresSettings {
         try schemas.accepts(table.schema) && tables.accepts(table.description)
     }
 
-    /// Returns the configured query for the table's snapshot, if there is one.
+    /// Returns the configured query for the table's snapshot, or nil if no query is configured.
     func snapshotQuery(for table: TableName) -> String? {
         guard self[Keys.snapshotOverrides].contains(table.description) else { return nil }
         return config.properties["\(Keys.snapshotOverrides.name).\(table)"]

@@ -5,7 +5,7 @@ internal import Ports
 internal import Telemetry
 internal import WireMessages
 
-/// The end of a worker's last rebalance, and the durations of its recent ones.
+/// The end of a worker's last rebalance, and the durations of its recent rebalances.
 public struct RebalanceTimes: Sendable {
     public var lastEnd: Instant
     /// The time from the first JoinGroup request to the SyncGroup response.

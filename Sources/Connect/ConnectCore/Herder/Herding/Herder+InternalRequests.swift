@@ -52,7 +52,7 @@ extension Herder {
     func publishTasks(_ tasks: [JobSettings], of name: String, then: @escaping Completion) {
         writeTasks(tasks, of: name) { [self] error in
             guard let url = error?.forwardURL else { return then(error) }
-            // The leader has no REST listener, so this worker writes the task configurations itself. That is safe
+            // The leader has no REST listener, so this worker writes the task configurations itself. The write is safe
             // without a transactional leader, because the worker that runs the connector rewrites any stale
             // configurations.
             if url == HerderConfiguration.Cluster.noURL,

@@ -1,18 +1,19 @@
 public import ClientRuntime
 internal import Model
 
-/// An ordered log of keyed records, which a worker replays into its state. It is confined to one event loop.
+/// An ordered log of keyed records, which a worker replays into its state. The log is confined to one event loop.
 public protocol RecordLog: AnyObject {
     typealias Completion = (ClientError?) -> Void
 
     /// The error with which reads and writes fail because the log's topic was deleted, or nil if it was not.
     var deletion: ClientError? { get }
 
-    /// Passes all existing and future records to `receive`, with their offsets. `then` runs after the existing ones.
+    /// Passes all existing and future records to `receive`, with their offsets. `then` runs after the existing records.
     func start(receive: @escaping (LogEntry, Int64) -> Void, then: @escaping Completion)
     /// Calls `then` once all records that were written before this call have been received.
     func readToEnd(then: @escaping Completion)
-    /// Fences all other writers, if the log is transactional. It must succeed before `write` is called on such a log.
+    /// Fences all other writers, if the log is transactional. This method must succeed before `write` is called on such
+    /// a log.
     func claimWriteAccess(then: @escaping Completion)
     /// Appends records. After an error, they may or may not be in the log.
     func write(_ entries: [LogEntry], then: @escaping Completion)

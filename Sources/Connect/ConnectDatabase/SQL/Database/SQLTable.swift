@@ -24,7 +24,7 @@ struct TableColumn {
     var kind: SQLColumn.Kind
     var isRequired = false
     var isAutoIncrement = false
-    /// PostgreSQL's name of the type, such as `interval`. It is empty for other databases.
+    /// PostgreSQL's name of the type, such as `interval`. The name is empty for other databases.
     var typeName = ""
 }
 

@@ -1,6 +1,6 @@
 internal import ConnectAPI
 
-/// The SQL sink with the settings of Debezium's JDBC sink. It reads change events without a transform.
+/// The SQL sink with the settings of Debezium's JDBC sink. The connector reads change events without a transform.
 final class DebeziumSinkConnector: SinkConnector {
     static let descriptor = PluginDescriptor(
         className: "io.debezium.connector.jdbc.JdbcSinkConnector", aliases: ["DebeziumJdbcSink"],

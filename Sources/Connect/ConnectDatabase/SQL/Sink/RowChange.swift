@@ -11,8 +11,8 @@ struct RowChange {
     var source: [String] = []
 }
 
-/// A reader that decides whether a record writes a row, deletes a row or truncates the table. It unwraps change events
-/// only if the connector is configured as Debezium's sink.
+/// A reader that decides whether a record writes a row, deletes a row or truncates the table. The reader unwraps change
+/// events only if the connector is configured as Debezium's sink.
 final class RowChangeReader {
     private let debezium: DebeziumSinkSettings?
     private let warnings: TaskWarnings

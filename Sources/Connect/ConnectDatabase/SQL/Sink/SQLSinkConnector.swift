@@ -1,7 +1,8 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// A sink connector that writes each record as a row, at least once. It uses the settings of Confluent's JDBC sink.
+/// A sink connector that writes each record as a row, at least once. The connector uses the settings of Confluent's
+/// JDBC sink.
 final class SQLSinkConnector: SinkConnector {
     static let descriptor = PluginDescriptor(
         className: "io.confluent.connect.jdbc.JdbcSinkConnector",

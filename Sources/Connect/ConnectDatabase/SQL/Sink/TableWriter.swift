@@ -6,7 +6,7 @@ final class TableWriter {
     private typealias Keys = SinkSettings
 
     private static let plansMax = 1_000
-    /// The maximum total size of a statement's parameters. It is well below MariaDB's `max_allowed_packet`.
+    /// The maximum total size of a statement's parameters. This limit is well below MariaDB's `max_allowed_packet`.
     private static let statementBytesMax = 1 << 20
 
     private let connection: any SQLConnection

@@ -1,7 +1,8 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// A source connector that polls tables or a query. It uses the settings and offsets of Confluent's JDBC source.
+/// A source connector that polls tables or a query. The connector uses the settings and offsets of Confluent's JDBC
+/// source.
 final class SQLSourceConnector: SourceConnector {
     static let descriptor = PluginDescriptor(
         className: "io.confluent.connect.jdbc.JdbcSourceConnector",

@@ -27,8 +27,8 @@ final class TablePoller {
     private var lastOffset: SourceOffset = [:]
     private var scan: Scan?
 
-    /// Creates a poller that resumes at the stored offset. It looks up the source partition under several table names,
-    /// because releases of Confluent's JDBC source qualify the name differently.
+    /// Creates a poller that resumes at the stored offset. The poller looks up the source partition under several table
+    /// names, because releases of Confluent's JDBC source qualify the name differently.
     init(_ table: SQLTable?, settings: SourceSettings, context: any SourceTaskContext) throws {
         self.table = table
         self.settings = settings

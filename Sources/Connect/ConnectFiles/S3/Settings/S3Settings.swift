@@ -5,7 +5,8 @@ internal import SchemaFormats
 internal import TextFormats
 internal import TimeFormats
 
-/// The settings of the S3 sink. Their names are those of Confluent's connector, except for `s3.buffer.bytes.max`.
+/// The settings of the S3 sink. The settings have the same names as in Confluent's connector, except for
+/// `s3.buffer.bytes.max`.
 enum S3Settings {
     enum Format: String, CaseIterable {
         case avro = "AvroFormat"

@@ -15,7 +15,7 @@ final class ObjectUpload {
 
     let key: String
     private let client: SinkBucket
-    /// The gzip compressor. It is nil if compression is disabled or the compressed stream has ended.
+    /// The gzip compressor, or nil if compression is disabled or the compressed stream has ended.
     private var gzip: GzipStream?
     private var uncompressed: [UInt8] = []
     /// The writer of an Avro file, which compresses its own blocks.

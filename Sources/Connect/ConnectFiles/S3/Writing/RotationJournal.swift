@@ -15,7 +15,8 @@ struct RotationJournal {
         let time: Int64
     }
 
-    /// The maximum number of batches in the journal. It suffices because the task requests a commit after each batch.
+    /// The maximum number of batches in the journal. This number suffices because the task requests a commit after each
+    /// batch.
     private static let entriesMax = 500
 
     private let key: String

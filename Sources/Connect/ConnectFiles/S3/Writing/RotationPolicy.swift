@@ -6,7 +6,7 @@ internal import TimeFormats
 struct RotationPolicy {
     /// The maximum number of objects in one batch.
     static let objectsMax = 1_000
-    /// The limit on the uncompressed bytes of a batch. It keeps an upload below S3's limit of 10,000 parts.
+    /// The limit on the uncompressed bytes of a batch. The limit keeps an upload below S3's limit of 10,000 parts.
     static let bytesMax = 40 << 30
 
     let flushSize: Int

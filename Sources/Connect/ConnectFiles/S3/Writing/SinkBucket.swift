@@ -5,7 +5,8 @@ internal import Model
 internal import ObjectStore
 internal import Ports
 
-/// The bucket of an S3 sink task. It wraps an `S3Client`, enforces the deadline of each `put`, and converts errors.
+/// The bucket of an S3 sink task. This class wraps an `S3Client`, enforces the deadline of each `put`, and converts
+/// errors.
 final class SinkBucket {
     private let context: any PluginContext
     private let client: S3Client

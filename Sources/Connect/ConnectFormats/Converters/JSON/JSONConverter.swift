@@ -2,7 +2,8 @@ internal import Bytes
 public import ConnectAPI
 internal import TextFormats
 
-/// The converter for JSON, with or without an envelope that holds the schema. It is Kafka's `JsonConverter`.
+/// The converter for JSON, with or without an envelope that holds the schema. The converter corresponds to Kafka's
+/// `JsonConverter`.
 public final class JSONConverter: Converter, HeaderConverter {
     /// The format in which the converter writes decimals (KIP-481). The converter reads both formats.
     public enum DecimalFormat: String, CaseIterable, Sendable {

@@ -4,7 +4,8 @@ internal import ConnectAPI
 /// The precomputed JSON fragments, such as field names, that are the same for all values of a schema.
 final class JSONLayout {
     let schema: Schema
-    /// The envelope bytes that precede the payload. They are empty for a nested schema and if schemas are disabled.
+    /// The envelope bytes that precede the payload. The envelope is empty for a nested schema and if schemas are
+    /// disabled.
     let envelope: [UInt8]
     /// For each field, the bytes before its value, such as `,"id":`, and the layout of the value.
     let fields: [(prefix: SharedBytes, layout: JSONLayout)]

@@ -6,7 +6,7 @@ extension SchemaAndValue {
     /// Infers the type of a text, like Kafka's `Values.parseString`. Text that is not a literal becomes a string.
     ///
     /// A whole number takes the narrowest integer type. An array or a map has a schema only if its elements have a
-    /// common one.
+    /// common schema.
     public init(inferringFrom text: String) {
         var parser = LiteralParser(text)
         self = parser.document() ?? SchemaAndValue(.string, .string(text))

@@ -87,7 +87,7 @@ extension AvroSchema {
     }
 }
 
-/// An encoder of Connect values as the records of Avro container files. It needs no registry.
+/// An encoder of Connect values as the records of Avro container files. The encoder needs no schema registry.
 package final class AvroRecordEncoder {
     private let options: AvroOptions
     private var schemas = SchemaCache<AvroSchema>()

@@ -1,7 +1,7 @@
 package import ConnectAPI
 
-/// The settings and the reserved names of the mapping between Connect schemas and Avro. They are the same as in
-/// Confluent's `AvroData`.
+/// The settings and the reserved names of the mapping between Connect schemas and Avro. The settings and names are the
+/// same as in Confluent's `AvroData`.
 package struct AvroOptions: Sendable {
     static let namespace = "io.confluent.connect.avro"
     /// The name of a struct that represents a union, with one optional field for each branch.

@@ -100,7 +100,7 @@ struct AvroReader {
     }
 }
 
-/// The derivation of a Connect schema from an Avro schema. It reverses `AvroSchemaWriter`.
+/// The derivation of a Connect schema from an Avro schema. The derivation is the inverse of `AvroSchemaWriter`.
 struct AvroReaderBuilder {
     private let avro: AvroSchema
     private let options: AvroOptions
@@ -220,7 +220,7 @@ struct AvroReaderBuilder {
 
     private static func bytes(_ type: AvroType) -> SchemaBuilder {
         var builder = SchemaBuilder(.bytes)
-        // Connect also allows the scales that make the logical type invalid in Avro, such as a negative one.
+        // Connect also allows the scales that make the logical type invalid in Avro, such as a negative scale.
         if type.property("logicalType")?.string == "decimal" {
             builder = SchemaBuilder(
                 logical: .decimal(

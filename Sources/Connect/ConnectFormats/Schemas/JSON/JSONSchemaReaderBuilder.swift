@@ -3,8 +3,8 @@ internal import ConnectAPI
 internal import HTTP
 internal import TextFormats
 
-/// The derivation of a Connect schema from a JSON Schema. It reverses `JSONSchemaWriter`, and uses only the keywords
-/// that describe structure.
+/// The derivation of a Connect schema from a JSON Schema. The derivation is the inverse of `JSONSchemaWriter`, and uses
+/// only the keywords that describe structure.
 struct JSONSchemaReaderBuilder {
     /// A schema, and the document in which its references are resolved.
     struct Node {
@@ -82,7 +82,7 @@ struct JSONSchemaReaderBuilder {
             ? (json["oneOf"] ?? json["anyOf"])?.array ?? [] : []
     }
 
-    /// Follows `$ref` within a document and into the referenced documents. It never fetches a URL.
+    /// Follows `$ref` within a document and into the referenced documents. This method never fetches a URL.
     private mutating func resolve(_ node: Node, depth: Int) throws(ConnectError) -> Node {
         try expansion.visit(depth: depth, cost: 1 + (node.json.members?.count ?? 0) / 16)
         if let parts = node.json["allOf"]?.array, parts.count == 1, node.json["type"] == nil,

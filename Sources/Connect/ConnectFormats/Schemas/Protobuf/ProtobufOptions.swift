@@ -1,7 +1,7 @@
 internal import ConnectAPI
 
-/// The settings and the reserved names of the mapping between Connect schemas and Protobuf. They are the same as in
-/// Confluent's `ProtobufData`.
+/// The settings and the reserved names of the mapping between Connect schemas and Protobuf. The settings and names are
+/// the same as in Confluent's `ProtobufData`.
 struct ProtobufOptions {
     static let namespace = "io.confluent.connect.protobuf"
     /// The schema parameter that holds the Protobuf number of a field.

@@ -127,7 +127,7 @@ struct ProtobufReader {
     }
 }
 
-/// The derivation of a Connect schema from a Protobuf message. It reverses `ProtobufSchemaWriter`.
+/// The derivation of a Connect schema from a Protobuf message. The derivation is the inverse of `ProtobufSchemaWriter`.
 struct ProtobufReaderBuilder {
     private typealias Structure = (builder: SchemaBuilder, shape: ProtobufReader.Shape)
 

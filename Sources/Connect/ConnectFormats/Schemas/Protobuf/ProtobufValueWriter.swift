@@ -35,7 +35,8 @@ struct ProtobufValueWriter {
                 2: .int((rest < 0 ? rest + 1_000 : rest) * 1_000_000),
             ]
         default:
-            // A registered schema could declare a recursive message with a wrapper's name, so the field must be scalar.
+            // The wrapper's field must be a scalar. Otherwise, a registered schema could cause endless recursion by
+            // declaring a recursive message with the name of a wrapper type.
             guard ProtobufOptions.isWrapper(message.fullName), let field = message.field(number: 1),
                 types.message(of: field) == nil
             else {

@@ -1,9 +1,10 @@
 internal import ConnectAPI
 
-/// The settings that all schema registry converters share. They have the same names as in Confluent's converters.
+/// The settings that all schema registry converters share. The settings have the same names as in Confluent's
+/// converters.
 ///
-/// `RegistryClientConfiguration` and `SerializerSettings` read most of them. This table documents them, and marks the
-/// secrets.
+/// `RegistryClientConfiguration` and `SerializerSettings` read most of the settings. This table documents the settings,
+/// and marks the secrets.
 enum RegistrySettings {
     static let cacheSize = ConfigKey.int(
         "schemas.cache.config", default: 1_000, in: 1...1_000_000,

@@ -14,7 +14,7 @@ struct MaskField: KeyOrValueTransformation {
 
     private let fields: [String]
     private let replacement: String?
-    /// The value for masked numbers. It is nil if the replacement is not a number.
+    /// The value for masked numbers, or nil if the replacement is not a number.
     private let number: BigDecimal?
     private let replacesNull: Bool
 

@@ -1,6 +1,6 @@
 internal import ConnectAPI
 
-/// A transform of either the key or the value. It is registered twice, as `Name$Key` and as `Name$Value`.
+/// A transform of either the key or the value. The transform is registered twice, as `Name$Key` and as `Name$Value`.
 protocol KeyOrValueTransformation: SendableMetatype {
     static var descriptor: PluginDescriptor { get }
 

@@ -14,7 +14,7 @@ export class ApiError extends Error {
   }
 }
 
-/** The latest response of `GET /api/session`. It is empty until the first response arrives. */
+/** The latest response of `GET /api/session`. The object is empty until the first response arrives. */
 export const session = {};
 
 export const needsLogin = () => session.loginRequired && !session.user;
@@ -22,7 +22,7 @@ export const needsLogin = () => session.loginRequired && !session.user;
 /** `lostAt` is the time since which the node has not responded, or null. */
 export const connection = { lostAt: null };
 
-/** Returns the URL of an API route. It is relative, so the console also works below a proxy's path prefix. */
+/** Returns the URL of an API route. The URL is relative, so the console also works below a proxy's path prefix. */
 export function apiURL(path, parameters = {}) {
   return `api/${path}${queryString(parameters)}`;
 }

@@ -24,7 +24,7 @@ class Description {
  * These attributes are special:
  * - `key` identifies the element among its siblings when their order can change.
  * - `onclick` and the other `on…` attributes are event handlers.
- * - `mounted(element)` runs after insertion. It may return a function that runs before removal.
+ * - `mounted(element)` runs after insertion. The callback may return a function that runs before removal.
  * - `updated(element)` runs after every update, including the first.
  */
 export function h(selector, ...rest) {

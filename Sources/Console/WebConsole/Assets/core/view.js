@@ -33,7 +33,7 @@ export function redraw() {
 /**
  * Returns the state named `key`, and calls `create` if it does not exist.
  *
- * The state lives as long as every render requests it. Afterwards its `dispose` method is called, if it has one.
+ * The state lives as long as every render requests it. Afterwards the state's optional `dispose` method is called.
  * Leaving a page therefore stops the page's polling and cancels its requests.
  */
 export function retain(key, create) {

@@ -1,4 +1,4 @@
-// The "Go to" dialog, which finds pages, topics and groups by name. It follows the ARIA combobox pattern.
+// The "Go to" dialog, which finds pages, topics and groups by name. The dialog follows the ARIA combobox pattern.
 
 import { h } from '../core/dom.js';
 import { poll } from '../core/resource.js';

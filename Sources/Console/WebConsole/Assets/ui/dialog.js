@@ -27,7 +27,7 @@ export function closeDialog() {
 
 export const isDialogOpen = () => current !== null;
 
-/** The open dialog, if there is one. */
+/** Returns the open dialog, or null if no dialog is open. */
 export function dialog() {
   if (!current) return null;
   const { id, title, view, kind } = current;

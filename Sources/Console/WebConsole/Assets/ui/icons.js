@@ -1,4 +1,4 @@
-// Line icons on a grid of 24 by 24. They are decorative: the control that contains one provides the label.
+// Line icons on a grid of 24 by 24. The icons are decorative: the control that contains an icon provides the label.
 
 import { h } from '../core/dom.js';
 

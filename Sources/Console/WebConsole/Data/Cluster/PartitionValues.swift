@@ -6,7 +6,7 @@ internal import WireMessages
 
 /// A non-negative number, such as an offset or a size, for each partition of some topics.
 struct PartitionValues: Sendable {
-    /// The values by topic and partition number. An unknown value is -1.
+    /// The number that is stored for each partition, indexed by topic and partition number. An unknown value is -1.
     private var values: [Identifier: [Int64]] = [:]
 
     init(of topics: [Topology.Topic] = []) {
@@ -95,5 +95,6 @@ extension PartitionValues {
     }
 }
 
-/// The timeout of requests that go to every broker. It is short, so that one failed broker delays a page only briefly.
+/// The timeout of requests that go to every broker. The timeout is short, so that one failed broker delays a page only
+/// briefly.
 let brokerTimeout = Duration.seconds(3)

@@ -1,6 +1,7 @@
 /// The limits on the memory that reading, decoding and exporting records may use (decision 0174).
 ///
-/// The limits have their full size in a process that may use 512 MiB. They shrink in proportion to a smaller limit.
+/// The limits have their full size in a process that may use 512 MiB. If the process has a smaller memory limit, the
+/// limits shrink in proportion.
 struct RecordLimits: Sendable {
     private static let fullSizeMemoryBytes = 512 << 20
 
@@ -29,8 +30,8 @@ struct RecordLimits: Sendable {
     var decodingSteps: Int { memoryBytes < Self.fullSizeMemoryBytes ? scaled(1 << 20) : .max }
     /// The size of the JSON text of a decoded key or value.
     var decodedBytes: Int { scaled(4 << 20) }
-    /// The size of a key or value that a field filter parses, and of a decoded record of an internal topic. The parsed
-    /// form needs many times as much memory.
+    /// The maximum size of a key or value that a field filter parses, and of a decoded record of an internal topic. The
+    /// parsed form needs many times as much memory.
     var documentBytes: Int { scaled(1 << 20) }
     /// The size of an exported file.
     var exportBytes: Int { scaled(32 << 20) }

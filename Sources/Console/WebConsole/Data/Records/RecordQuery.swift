@@ -69,7 +69,7 @@ enum DecodedData: Sendable {
     }
 }
 
-/// A function that decodes a key or value. It returns nil if the data does not name a schema.
+/// A function that decodes a key or value. The function returns nil if the data does not name a schema.
 typealias SchemaDecoding =
     @Sendable (_ data: SharedBytes, _ isKey: Bool, _ headers: [RecordHeader]) async -> DecodedData?
 

@@ -40,7 +40,7 @@ struct GroupSample: Sendable {
     /// request.
     private static let singleRequestsMax = 100
 
-    /// The committed offsets, or the start offsets of a share group.
+    /// The group's committed offsets. For a share group, the offsets are the share-partition start offsets.
     var committed: [(partition: TopicPartition, offset: Int64)] = []
     /// The topics of `committed`, sorted.
     var topics: [Identifier] = []

@@ -67,7 +67,7 @@ actor UsageSampler {
         (task, latest, history) = (nil, nil, UsageHistory())
     }
 
-    /// Takes a sample and returns the time until the next one is due.
+    /// Takes a sample and returns the time until the next sample is due.
     private func takeSample() async -> Duration {
         do {
             // The groups are listed first, because a broker that has just failed delays that request. The topology that

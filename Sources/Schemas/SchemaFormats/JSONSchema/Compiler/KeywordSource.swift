@@ -1,7 +1,8 @@
 internal import Model
 internal import TextFormats
 
-/// The members of a schema object. Its accessors check the type of a keyword's value, and return nil if it is absent.
+/// The members of a schema object. The accessors of this type check the type of a keyword's value, and return nil if
+/// the keyword is absent.
 struct KeywordSource {
     let location: String
     private let members: [Identifier: JSONValue]

@@ -115,8 +115,8 @@ extension SchemaCompiler {
         return try add(json, at: location, resource: resource)
     }
 
-    /// Throws if a schema applies itself to the same instance through `$ref` and `allOf`. Its validation could never
-    /// end.
+    /// Throws if a schema applies itself to the same instance through `$ref` and `allOf`. Validation against such a
+    /// schema could never end.
     private func rejectUnconditionalCycles() throws(SchemaError) {
         let edges = nodes.map {
             $0.references.filter { $0.dynamicAnchor == nil }.map(\.target) + ($0.allOf ?? [])

@@ -35,7 +35,7 @@ struct SchemaCompiler {
     /// The texts of the references that have not been compiled, by name.
     var documents: [String: String]
     var hasUnevaluatedKeywords = false
-    /// The size in bytes of the values that were compiled because a pointer leads to them. They may overlap.
+    /// The size in bytes of the values that were compiled because a pointer leads to them. These values may overlap.
     var pointerTargetsSize = 0
     private(set) var work = 0
     private var size = 0
@@ -78,7 +78,7 @@ struct SchemaCompiler {
         }
     }
 
-    /// Compiles a document. Its draft is `draft` unless it has a `$schema`.
+    /// Compiles a document. The document uses `draft` unless it has a `$schema` keyword.
     mutating func addDocument(_ json: JSONValue, name: String, draft: Draft) throws(SchemaError)
         -> NodeID
     {

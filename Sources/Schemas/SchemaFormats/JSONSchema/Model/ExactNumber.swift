@@ -4,7 +4,7 @@ internal import TextFormats
 struct ExactNumber: Hashable, Comparable, Sendable {
     /// The maximum number of significant digits of a divisor, so that remainders fit in 128 bits.
     static let divisorDigitsMax = 36
-    /// The cap on an exponent. It is larger than the digit count of any input, and small enough to avoid overflow.
+    /// The cap on an exponent. The cap is larger than the digit count of any input, and small enough to avoid overflow.
     private static let exponentMax = 1 << 48
 
     /// The sign of the number: -1, 0 or 1.

@@ -98,7 +98,8 @@ struct Reference: Sendable {
     let uri: String
     let isDynamic: Bool
     var target: NodeID = SchemaGraph.anything
-    /// The anchor to look for in the dynamic scope, or nil if the reference is static. It is empty for `$recursiveRef`.
+    /// The anchor to look for in the dynamic scope, or nil if the reference is static. The anchor is empty for
+    /// `$recursiveRef`.
     var dynamicAnchor: String?
 }
 

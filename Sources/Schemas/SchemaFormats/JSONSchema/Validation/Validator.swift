@@ -16,8 +16,8 @@ struct ValidationFailure {
 /// A validator of JSON values against a `SchemaGraph`. `format` and the content keywords are annotations, and have no
 /// effect.
 ///
-/// Its methods return a `ValidationFailure` for an invalid value, and throw if they exceed a limit. A schema of a
-/// few hundred bytes can otherwise take exponential time.
+/// The validator's methods return a `ValidationFailure` for an invalid value, and throw if they exceed a limit. A
+/// schema of a few hundred bytes can otherwise take exponential time.
 struct Validator {
     static let depthMax = 256
     /// The number of pattern instructions, or of bytes compared, that count as one step.

@@ -8,7 +8,8 @@ struct ProtobufSample {
 
     let types: ProtobufTypes
 
-    /// Returns a message in which `fields` and the required fields are set. It sets only one field of each oneof.
+    /// Returns a message in which `fields` and the required fields are set. This method sets only one field of each
+    /// oneof.
     func message(_ message: ProtobufMessage, with fields: [ProtobufField], depth: Int = 0)
         -> JSONValue
     {

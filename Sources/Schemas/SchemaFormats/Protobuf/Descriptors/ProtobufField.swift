@@ -1,6 +1,6 @@
 /// A field of a message, or an extension.
 public struct ProtobufField: Sendable {
-    /// The type of a field. The raw values are those of `FieldDescriptorProto.Type`.
+    /// The type of a field. The raw values are the same as in `FieldDescriptorProto.Type`.
     public enum Kind: Int32, Sendable {
         case double = 1
         case float, int64, uint64, int32, fixed64, fixed32, bool, string, group, message, bytes,
@@ -36,7 +36,7 @@ public struct ProtobufField: Sendable {
     /// The full name of the field's message or enum, or nil for a scalar. For a map, it names the entry message.
     public var typeName: String? { type?.fullName }
 
-    /// Whether the encoding distinguishes an unset field from one that has the default value.
+    /// Whether the encoding distinguishes an unset field from a field that has the default value.
     public var hasPresence: Bool {
         label != .repeated && (label != .none || oneof != nil || kind == .message)
     }

@@ -11,11 +11,12 @@ public final class ProtobufMessage: Sendable {
     public let name: String
     /// The name with the package and the enclosing messages.
     public let fullName: String
-    /// All fields in declaration order, including those of oneofs.
+    /// All fields in declaration order, including the fields of oneofs.
     public let fields: [ProtobufField]
     public let oneofs: [Oneof]
     public let options: [ProtobufOption]
-    /// Whether this message is the entry of a map field. Its key is field 1, and its value is field 2.
+    /// Whether this message is the entry of a map field. In such an entry, the key is field 1, and the value is field
+    /// 2.
     public let isMapEntry: Bool
     /// The nested messages, including the entries of maps.
     public let messages: [ProtobufMessage]

@@ -10,7 +10,7 @@ public struct ProtobufOption: Hashable, Sendable {
         /// A message in Protobuf's text format. A repeated field may occur several times.
         case message([ProtobufOption])
 
-        /// The text of a token or a string. It is nil for a string that exceeds a `UnicodeNormalizationBudget`.
+        /// The text of a token or a string. The value is nil for a string that exceeds a `UnicodeNormalizationBudget`.
         public var text: String? {
             switch self {
             case .token(let text): return text
@@ -62,7 +62,7 @@ extension ProtobufOption {
 
 /// A parser for the `aggregate_value` of an option, in which libprotobuf separates the tokens by spaces.
 ///
-/// It accepts any input. libprotobuf validates the options whose declarations it knows.
+/// The parser accepts any input. libprotobuf validates the options whose declarations it knows.
 private struct AggregateParser {
     var rest: ArraySlice<UInt8>
     private var depth = 0

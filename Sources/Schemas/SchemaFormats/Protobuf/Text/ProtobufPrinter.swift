@@ -65,7 +65,8 @@ struct ProtobufPrinter {
 
     // MARK: Types
 
-    /// Returns the messages and enums of one scope, except those that are printed as a map or a group of `fields`.
+    /// Returns the messages and enums of one scope, except the messages that are printed as a map or a group of
+    /// `fields`.
     private func definitions(
         _ messages: [ProtobufMessage], _ enums: [ProtobufEnum], usedBy fields: [ProtobufField]
     ) -> Lines {

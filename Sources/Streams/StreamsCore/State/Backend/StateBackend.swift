@@ -65,7 +65,7 @@ func compareBytes(_ a: [UInt8], _ b: [UInt8], from start: Int = 0) -> Int {
     return a.count - b.count
 }
 
-/// A failure of a state store. It stops the task, and no error handler can skip it.
+/// A failure of a state store. The failure stops the task, and no error handler can skip it.
 public struct StateStoreError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The category of a store failure, which determines whether the runtime can recover.
     public enum Kind: Hashable, Sendable {

@@ -10,7 +10,7 @@ final class Keyspace {
     private let name: String
     /// The uncommitted writes. A nil value represents a deletion.
     private var pending = OrderedByteMap<StoredValue?>()
-    /// The writes of the last commit, if `didCommit` kept them. They serve reads of frequently updated keys.
+    /// The writes of the last commit, if `didCommit` kept them. These writes serve reads of frequently updated keys.
     private var lastCommitted: OrderedByteMap<StoredValue?>?
     private(set) var uncommittedBytes = 0
 

@@ -67,7 +67,7 @@ public final class SessionStore<Key, Value> {
     /// Keeps the sessions that end at or after `time` available to `retainedSessions`, even after they expire.
     package func retain(from time: Int64) { access.store.retainedFrom = time }
 
-    /// Returns the sessions with an end in `ends`, including expired ones, ordered by end, start and key.
+    /// Returns the sessions with an end in `ends`, including expired sessions, ordered by end, start and key.
     package func retainedSessions(ends: ClosedRange<Int64>) throws
         -> [StoreEntry<Windowed<Key>, Value>]
     {

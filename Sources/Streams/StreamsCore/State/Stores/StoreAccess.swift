@@ -63,7 +63,7 @@ package struct StoreAccess {
         }
     }
 
-    /// Returns the windows or sessions in a range of times, including expired ones, ordered by time, suffix and key.
+    /// Returns the windows or sessions in a range of times, including expired entries, ordered by time, suffix and key.
     func retainedEntries(times: ClosedRange<Int64>) throws -> [(SegmentedKey, StoredValue)] {
         func prefix(_ time: Int64) -> [UInt8] {
             SegmentedKey.prefix(segment: store.segments.segment(of: time), key: nil)

@@ -4,7 +4,7 @@
 /// not a snapshot: it may or may not return entries that were written ahead of its position.
 public final class StoreIterator<Element> {
     private var cursor: ByteCursor
-    /// The function that deserializes an entry. It returns nil for an entry that the query excludes.
+    /// The function that deserializes an entry. The function returns nil for an entry that the query excludes.
     private let decode: ([UInt8], StoredValue) throws -> Element?
 
     init(_ cursor: ByteCursor, decode: @escaping ([UInt8], StoredValue) throws -> Element?) {
@@ -47,10 +47,11 @@ struct ByteCursor {
     private var ranges: [ByteRange]
     private var page: [(key: [UInt8], value: StoredValue)] = []
     private var position = 0
-    /// The number of entries in the next page. It starts small, because many queries read only a few entries.
+    /// The number of entries in the next page. The page size starts small, because many queries read only a few
+    /// entries.
     private var pageSize: Int
 
-    /// Creates a cursor over `ranges`, which are in ascending order. It may omit windows and sessions before
+    /// Creates a cursor over `ranges`, which are in ascending order. The cursor may omit windows and sessions before
     /// `firstTime`.
     init(
         _ access: StoreAccess, ranges: [ByteRange], firstTime: Int64? = nil, reversed: Bool,

@@ -77,7 +77,7 @@ package struct StoreUpdate<Key, Value> {
     package let key: Key
     /// The new value, or nil if the key was deleted.
     package let new: Timestamped<Value>?
-    /// The previously flushed value. It is nil if the key was absent or the listener did not request old values.
+    /// The previously flushed value, or nil if the key was absent or the listener did not request old values.
     package let old: Timestamped<Value>?
     /// The timestamp of the record that caused the write.
     package let recordTimestamp: Int64

@@ -54,8 +54,8 @@ public enum Stores {
     }
 }
 
-/// The description of a store (Kafka's `StoreBuilder`). It is also the typed handle with which processors and queries
-/// look up the store.
+/// The description of a store (Kafka's `StoreBuilder`). This value is also the typed handle with which processors
+/// and queries look up the store.
 public struct StoreDefinition<Store>: AnyStoreDefinition {
     package var configuration: StoreConfiguration
     /// The `Serde` of the store's keys.
@@ -80,7 +80,7 @@ public struct StoreDefinition<Store>: AnyStoreDefinition {
             configuration: configuration, storeType: ObjectIdentifier(Store.self), definition: self)
     }
 
-    /// Keeps the store in memory. It is then restored from its changelog at every start.
+    /// Keeps the store in memory. The store is then restored from its changelog at every start.
     public func inMemory(_ isInMemory: Bool = true) -> Self {
         with { $0.isPersistent = !isInMemory }
     }

@@ -93,7 +93,7 @@ public final class WindowStore<Key, Value> {
     /// Keeps the windows that start at or after `time` available to `retainedWindows`, even after they expire.
     package func retain(from time: Int64) { access.store.retainedFrom = time }
 
-    /// Returns the windows with a start in `starts`, including expired ones, ordered by start and then by key.
+    /// Returns the windows with a start in `starts`, including expired windows, ordered by start and then by key.
     package func retainedWindows(starts: ClosedRange<Int64>) throws
         -> [StoreEntry<Windowed<Key>, Value>]
     {

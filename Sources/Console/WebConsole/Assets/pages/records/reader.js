@@ -51,7 +51,9 @@ export class RecordReader {
     this.stop();
   }
 
-  /** Reads new records until `stop` is called. It retries after errors, so that it survives a failover. */
+  /**
+   * Reads new records until `stop` is called. This method retries after errors, so that reading survives a failover.
+   */
   async follow() {
     const signal = this.#begin('following');
     while (!signal.aborted) {
