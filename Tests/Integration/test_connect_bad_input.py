@@ -55,7 +55,7 @@ class BadInput(SinkTestCase):
         self.assertEqual(status, 200, body)
         return body["steps"]
 
-    def test_invalid_topic_names_in_settings_and_offsets_are_rejected(self):
+    def test_a_rest_request_that_contains_an_invalid_topic_name_is_rejected(self):
         for name in HUGE, "a b", "..":
             for config in (
                 self.sink(topics=f"t,{name}"),
@@ -112,7 +112,7 @@ class BadInput(SinkTestCase):
         self.produce("match-2", ["two"])
         eventually(lambda: lines_of(output) == ["one", "two"], self.worker.log)
 
-    def test_oversized_connector_and_task_configurations_are_rejected(self):
+    def test_a_connector_or_task_configuration_above_the_size_limit_is_rejected(self):
         self.assert_rejected(self.sink(padding="x" * 1_000_000), "at most 1000000 bytes")
         self.create("wide", self.sink(padding="x" * 900_000, **{"tasks.max": "40"}))
         self.assertIn("Shorten the configuration", self.failure("wide"))
@@ -150,7 +150,7 @@ class BadInput(SinkTestCase):
             self.assertIn("'[hidden]' is invalid", message)
             self.assertNotIn("hunter2", message)
 
-    def test_no_part_of_a_wrongly_escaped_password_is_reported(self):
+    def test_a_jaas_syntax_error_reveals_no_part_of_a_wrongly_escaped_password(self):
         login = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="u" password="a"hunter2";'
         status, body = self.worker.request(
             "PUT",

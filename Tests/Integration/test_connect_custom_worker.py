@@ -35,7 +35,7 @@ class CustomWorkers(WorkerTestCase):
             self.assertEqual(worker.terminate(), 0)
         self.assertEqual(self.reader.payloads("counted"), [1, 2, 3, 4, 5])
 
-    def test_a_source_commits_and_aborts_its_own_transactions(self):
+    def test_a_source_connector_that_defines_transaction_boundaries_decides_which_records_are_committed(self):
         self.create("numbers", {"connector.class": "BoundarySource", "transaction.boundary": "connector"})
         self.worker.wait("numbers", lambda: "number=9 " in self.worker.log(), "the last commitRecord")
         self.assertEqual(self.worker.offset("numbers"), {"last": 9})

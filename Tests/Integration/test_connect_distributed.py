@@ -85,7 +85,7 @@ class DistributedWorkerTests(unittest.TestCase):
         running = tasks[0]["worker_id"] if tasks and tasks[0]["state"] == "RUNNING" else None
         return next((worker for worker in self.workers if running == f"127.0.0.1:{worker.port}"), None)
 
-    def test_a_follower_forwards_requests_and_takes_over_from_a_killed_leader(self):
+    def test_a_follower_worker_serves_requests_before_and_after_the_leader_is_killed(self):
         leader, follower = self.start_workers(2)
         path, output = f"{self.directory}/t.in", f"{self.directory}/t.out"
         append(path, ["one"])
@@ -161,7 +161,7 @@ class DistributedWorkerTests(unittest.TestCase):
         self.wait_for(True, lambda: "groupJoined" in zombie.log().partition("groupSessionExpired")[2])
         self.assertEqual((values(), other.offset("in")), ([b"one", b"two"], {"position": 8}))
 
-    def test_a_worker_reports_the_deletion_of_an_internal_topic_and_keeps_its_sinks_running(self):
+    def test_a_deleted_internal_topic_makes_the_worker_unhealthy_without_stopping_its_sinks(self):
         for number, kind in enumerate(["config", "offset", "status"]):
             worker = distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60 + number, kind)
             self.addCleanup(worker.kill)
@@ -247,7 +247,7 @@ class DistributedWorkerTests(unittest.TestCase):
         statuses = json.loads(run(*tool, "--user", "ann:secret", "list", "--json").stdout)["connectors"]
         self.assertEqual(len({status["workerId"] for status in statuses}), 2)
 
-    def test_workers_with_older_protocols_form_a_cluster_that_still_requires_signatures(self):
+    def test_internal_requests_need_a_signature_even_with_the_eager_or_compatible_protocol(self):
         for number, protocol in enumerate(["compatible", "eager"]):
             worker = distributed_worker(
                 self.cluster, self.directory, self.cluster.port_base + 60 + number, "g", connect_protocol=protocol
@@ -263,7 +263,7 @@ class DistributedWorkerTests(unittest.TestCase):
         self.assertIn(f'rebalance_metrics_leader_name{{leader_name="{self.workers[0].url}/"}} 1', metrics)
         self.assertRegex(metrics, r"rebalance_metrics_time_since_last_rebalance_ms \d+")
 
-    def test_the_tool_creates_the_internal_topics_when_automatic_creation_is_disabled(self):
+    def test_a_worker_without_automatic_topic_creation_starts_after_connect_internal_topics_has_run(self):
         worker = distributed_worker(
             self.cluster,
             self.directory,
@@ -287,7 +287,7 @@ class DistributedWorkerTests(unittest.TestCase):
             run("connect-internal-topics", "create", "--worker-config", "absent", check=False).returncode, 2
         )
 
-    def test_the_status_of_a_source_reports_that_kafka_accepts_no_records(self):
+    def test_a_source_task_shows_an_error_in_its_status_while_kafka_acknowledges_no_records(self):
         [worker] = self.start_workers(1)
         append(f"{self.directory}/t.in", ["one"])
         worker.create("in", self.source("t", **{"producer.override.bootstrap.servers": "127.0.0.1:1"}))

@@ -55,7 +55,7 @@ class PostgresToS3(WorkerTestCase):
         worker.config = cls.copy("worker.properties")
         return worker
 
-    def test_the_snapshot_and_later_changes_reach_the_bucket(self):
+    def test_the_example_pipeline_copies_existing_and_new_postgres_rows_to_an_s3_bucket(self):
         store = SeaweedFS(self.cluster.port_base + 70)
         self.addCleanup(store.stop)
         postgres = self.start_database(PostgreSQL)

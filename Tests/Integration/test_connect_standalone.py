@@ -140,7 +140,7 @@ class StandaloneWorkerTests(WorkerTestCase):
     def texts(self, topic):
         return [record.value().decode() for record in self.reader.read(topic)]
 
-    def test_a_pipeline_continues_from_its_offsets_after_a_restart(self):
+    def test_file_connectors_continue_from_their_stored_offsets_after_a_worker_restart(self):
         lines = [f"line {number}" for number in range(6000)]
         connectors = {"in": self.source("pipe"), "out": self.sink("pipe")}
         append(self.path("pipe.in"), lines[:3000])
@@ -160,7 +160,7 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.wait_for(6000, lambda: len(lines_of(self.path("pipe.out"))))
         self.assertEqual(lines_of(self.path("pipe.out")), lines)
 
-    def test_connectors_are_created_changed_paused_and_deleted(self):
+    def test_each_rest_request_in_the_lifecycle_of_a_connector_takes_effect(self):
         name, path = "a/b c", "/connectors/a%2Fb%20c"
         request = {"name": name, "config": self.source("crud", extra="x"), "initial_state": "STOPPED"}
         self.assertEqual(self.expect(201, "POST", "/connectors", request)["type"], "source")
@@ -186,7 +186,7 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.expect(204, "DELETE", path)
         self.assertEqual(self.expect(404, "GET", path), {"error_code": 404, "message": f"Connector {name} not found"})
 
-    def test_offsets_are_altered_and_reset_only_while_a_connector_is_stopped(self):
+    def test_the_offsets_of_a_connector_can_be_modified_only_while_it_is_stopped(self):
         append(self.path("moved.in"), ["aa", "bb"])
         self.create("moved", self.source("moved"))
         self.create("copy", self.sink("moved"))
@@ -207,7 +207,7 @@ class StandaloneWorkerTests(WorkerTestCase):
             self.expect(200, "DELETE", f"/connectors/{name}/offsets")
             self.assertEqual(self.expect(200, "GET", f"/connectors/{name}/offsets"), {"offsets": []})
 
-    def test_validation_reports_each_invalid_setting(self):
+    def test_connector_validation_reports_an_error_for_each_invalid_setting(self):
         invalid = {
             "tasks.max": "0",
             "value.converter": "Thrift",
@@ -295,7 +295,7 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.wait_for({"position": 2007}, lambda: self.worker.offset("large"))
         self.assertEqual(self.texts("large"), ["small"])
 
-    def test_transforms_route_records_to_topics_that_the_worker_creates(self):
+    def test_the_worker_creates_the_topic_to_which_a_transform_routes_a_source_record(self):
         append(self.path("routed.in"), ["one"])
         self.create(
             "routed",
@@ -324,7 +324,7 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.expect(202, "PUT", "/connectors/routed/topics/reset")
         self.assertEqual(self.expect(200, "GET", "/connectors/routed/topics"), {"routed": {"topics": []}})
 
-    def test_a_failed_task_restarts_automatically_and_its_config_keeps_provider_variables_unresolved(self):
+    def test_config_provider_variables_stay_in_the_task_config_and_are_resolved_at_each_task_start(self):
         secrets = self.path("secrets")
         variable = f"${{file:{secrets}:topic}}"
         append(secrets, ["topic=hunter2"])
@@ -340,7 +340,7 @@ class StandaloneWorkerTests(WorkerTestCase):
         append(self.path("secret.in"), ["one"])
         self.wait_for(["one"], lambda: self.texts("hunter2"))
 
-    def test_the_rest_api_reports_the_workers_version_plugins_and_loggers(self):
+    def test_the_rest_endpoints_that_describe_the_worker_return_its_current_state(self):
         info = self.expect(200, "GET", "/")
         self.assertEqual(info["kafka_cluster_id"], self.cluster.cluster_id)
         self.assertIn(f"(Kafka {info['version']})", run("version").stdout)
@@ -357,7 +357,7 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.assertEqual(self.expect(200, "PUT", f"/admin/loggers/{changed[1]}", {"level": "debug"}), [])
         self.expect(405, "DELETE", "/connectors")
 
-    def test_https_requires_a_client_certificate_and_a_password(self):
+    def test_a_secured_rest_listener_requires_both_a_client_certificate_and_a_password(self):
         directory, port = self.path("secure"), self.cluster.port_base + 61
         os.mkdir(directory)
         for name in "trusted", "stranger":
@@ -401,7 +401,7 @@ class StandaloneWorkerTests(WorkerTestCase):
             [get("/admin/loggers")[0], get("/admin/loggers", base=f"http://127.0.0.1:{port + 1}")[0]], [404, 200]
         )
 
-    def test_connector_files_are_loaded_and_a_corrupt_offsets_file_stops_the_start(self):
+    def test_a_standalone_worker_starts_the_connector_in_its_arguments_unless_its_offsets_file_is_corrupt(self):
         directory = self.path("files")
         os.mkdir(directory)
         worker = StandaloneWorker(

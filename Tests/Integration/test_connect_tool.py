@@ -51,7 +51,7 @@ class ConnectTool(WorkerTestCase):
     def values(self, topic):
         return [record.value().decode() for record in self.reader.read(topic)]
 
-    def test_a_connector_is_applied_inspected_stopped_rewound_and_deleted(self):
+    def test_the_connect_command_manages_a_connector_from_creation_to_deletion(self):
         name, lines = "a b/c", self.write("lines", "one\ntwo\n")
         settings = {"name": name, "connector.class": "FileStreamSource", "file": lines, "topic": "lines", **STRINGS}
         properties = self.write("a.properties", "".join(f"{key}={value}\n" for key, value in settings.items()))
@@ -79,7 +79,7 @@ class ConnectTool(WorkerTestCase):
         self.connect("delete", name)
         self.assertNotIn(name, [connector["name"] for connector in self.document("list")["connectors"]])
 
-    def test_the_connect_tool_prints_the_cause_of_a_failed_request(self):
+    def test_the_connect_command_prints_the_cause_of_a_failed_request(self):
         self.assertIn("absent", self.failure("status", "absent"))
         self.assertIn("usage: martlet connect pause NAME", self.failure("pause"))
         self.assertIn("only be used with replay", self.failure("list", "--to", "t"))
@@ -89,7 +89,7 @@ class ConnectTool(WorkerTestCase):
         done = run("connect", "--url", f"127.0.0.1:{self.worker.port + 1}", "list", check=False)
         self.assertIn("Check --url", done.stderr)
 
-    def test_a_misspelled_setting_causes_a_warning(self):
+    def test_the_connect_command_warns_about_a_misspelled_setting_in_a_connector_file(self):
         path = self.write(
             "misspelled.json",
             {
@@ -132,12 +132,12 @@ class ConnectTool(WorkerTestCase):
         self.assertIn("reset successfully", self.connect("offsets", "reset", "lingering"))
         self.connect("delete", "lingering")
 
-    def test_plugins_and_their_settings_are_listed(self):
+    def test_connect_plugins_describes_the_plugins_that_the_worker_offers(self):
         self.assertRegex(self.connect("plugins"), r"predicate +org\S+TopicNameMatches")
         settings = {entry["name"]: entry for entry in self.document("plugins", "FileStreamSource")["settings"]}
         self.assertEqual((settings["topic"]["isRequired"], settings["tasks.max"]["defaultValue"]), (True, "1"))
 
-    def test_a_dry_run_shows_the_record_after_each_transform_and_creates_nothing(self):
+    def test_a_dry_run_shows_the_record_after_each_transform_without_creating_the_connector(self):
         settings = {
             "name": "dry",
             "connector.class": "FileStreamSink",
@@ -197,7 +197,7 @@ class ConnectTool(WorkerTestCase):
         self.assertIn("transforms.cast.spec: ", self.failure(*sample(value={})))
         self.assertEqual(self.worker.request("GET", "/connectors/dry")[0], 404)
 
-    def test_a_replay_restores_each_dead_letter_once_and_does_not_loop(self):
+    def test_replaying_a_dead_letter_topic_resends_each_record_exactly_once(self):
         output = self.directory + "/fixed"
         settings = {
             "connector.class": "FileStreamSink",
@@ -225,7 +225,7 @@ class ConnectTool(WorkerTestCase):
         self.assertEqual([self.document("replay", "fixed")["replayed"] for _ in range(2)], [1, 0])
         eventually(lambda: lines_of(output) == ["1", "3", "{bad"], lambda: lines_of(output))
 
-    def test_a_replay_that_is_killed_or_interrupted_continues_without_duplicates(self):
+    def test_an_interrupted_dead_letter_replay_continues_without_duplicates(self):
         letters = [f"{number:01000}" for number in range(12_000)]
         self.produce("many", letters)
         self.assertIn("--to", self.failure("replay", "many", "--topic", "many"))

@@ -57,7 +57,7 @@ class TwoClusters(unittest.TestCase):
 
 
 class Replication(TwoClusters):
-    def test_records_keep_their_partition_key_headers_and_timestamp(self):
+    def test_a_mirrored_record_is_identical_to_its_source_record(self):
         self.source.create_topic("orders", 2)
         producer = Producer({**self.a.client, "compression.type": "zstd"})
         producer.produce(
@@ -85,7 +85,7 @@ class Replication(TwoClusters):
             rb'^{"offset":1,"topic_id":"[-\w]{22}"}$',
         )
 
-    def test_new_topics_partitions_and_settings_are_mirrored_unless_a_filter_excludes_them(self):
+    def test_topic_changes_in_the_source_cluster_are_mirrored_unless_a_filter_excludes_them(self):
         self.source.create_topic("orders", 1, retention_ms=9000000, message_timestamp_type="LogAppendTime")
         for name in "secret", "other":
             self.source.create_topic(name)
@@ -113,7 +113,7 @@ class Replication(TwoClusters):
         self.assertNotRegex(self.overrides("A.orders"), r"  (retention.ms|message.timestamp.type)=")
         self.assertFalse({"A.secret", "A.other"} & set(self.b.topics()))
 
-    def test_flows_in_both_directions_form_no_cycle(self):
+    def test_mirroring_in_both_directions_does_not_copy_a_record_back_to_its_origin(self):
         for cluster, site, number in (self.source, self.a, 1), (self.target, self.b, 2):
             cluster.create_topic("orders")
             site.produce("orders", [number])
@@ -141,7 +141,7 @@ class Replication(TwoClusters):
         )
         self.assertRegex(printed, r"^Heartbeat{sourceClusterAlias=B, targetClusterAlias=A, timestamp=\d{13}}\n$")
 
-    def test_the_identity_policy_keeps_names_and_the_source_cluster_can_stay_read_only(self):
+    def test_mirroring_creates_no_topic_in_the_source_cluster_if_offset_syncs_are_stored_in_the_target(self):
         self.source.create_topic("orders.eu")
         self.a.produce("orders.eu", range(5))
         self.a.commit("billing", "orders.eu", 5)
@@ -154,7 +154,7 @@ class Replication(TwoClusters):
         self.assertIn("mm2-offset-syncs.A.internal", self.b.topics())
         self.assertEqual(self.a.topics(), before)
 
-    def test_records_that_retention_removed_before_they_were_mirrored_are_reported(self):
+    def test_mirror_maker_reports_records_that_retention_removed_before_they_were_mirrored(self):
         self.source.create_topic("orders")
         self.a.produce("orders", range(5))
         mirror = self.start_mirror({"A.consumer.auto.offset.reset": "none"})
@@ -204,7 +204,7 @@ class ConsumerFailover(TwoClusters):
         first = int(mirror.wait("a record", lambda: consumer.poll(1)).value())
         self.assertTrue(640 - 20 - 360 // 2 <= first <= 640, first)
 
-    def test_group_offset_sync_never_rewinds_a_group_or_changes_a_group_with_members(self):
+    def test_group_offset_sync_only_advances_the_offsets_of_groups_without_members(self):
         self.source.create_topic("orders")
         self.a.produce("orders", range(20))
         groups = "ahead", "active", "idle"
@@ -259,7 +259,7 @@ class ContinuousLoad(TwoClusters):
 
 
 class Crashes(ContinuousLoad):
-    def test_no_record_is_lost_when_the_mirror_and_both_brokers_are_killed(self):
+    def test_no_record_is_lost_when_mirror_maker_and_the_brokers_of_both_clusters_are_killed(self):
         stop, mirror = self.produce_continuously(2), self.start_mirror()
         for crash in (
             lambda: (mirror.kill(), mirror.start()),
@@ -273,7 +273,7 @@ class Crashes(ContinuousLoad):
             mirror.wait("the last record", lambda: sent[-1] in self.b.numbers("A.orders", partition))
             self.assertEqual(list(dict.fromkeys(self.b.numbers("A.orders", partition))), sent)
 
-    def test_exactly_once_on_two_nodes_has_no_duplicates_and_no_aborted_records(self):
+    def test_two_exactly_once_mirror_maker_nodes_copy_only_committed_records_and_copy_each_once(self):
         self.source.create_topic("payments")
         producer = Producer({**self.a.client, "transactional.id": "shop"})
         producer.init_transactions(60)
@@ -308,7 +308,7 @@ class Crashes(ContinuousLoad):
             self.assertEqual(self.b.numbers("A.orders", partition), sent)
         self.assertEqual(self.b.numbers("A.payments"), [2])
 
-    def test_nodes_without_listeners_share_the_work_and_find_new_topics(self):
+    def test_a_mirror_maker_cluster_without_rest_listeners_still_mirrors_new_topics(self):
         leader = self.start_mirror(arguments=["--clusters", "B"])
         leader.wait("the leader", lambda: leader.log().count("connectorStarting") == 3)
         # The followers receive some of the connectors, whose tasks they cannot send to the leader.
@@ -347,7 +347,7 @@ class Security(TwoClusters):
         "sasl.jaas.config": plain("ann", PASSWORDS["ann"]),
     }
 
-    def test_acls_are_copied_without_the_permission_to_write(self):
+    def test_mirrored_acls_do_not_allow_writes_to_the_target_topic(self):
         self.source.tool("topics", "--create", "--topic", "orders")
         for permission, user, operation in (
             ("allow", "reader", "Read"),
@@ -381,7 +381,7 @@ class Security(TwoClusters):
             ],
         )
 
-    def test_a_user_that_may_not_read_its_own_checkpoints_still_translates_offsets(self):
+    def test_mirror_maker_translates_offsets_without_permission_to_read_the_checkpoints_topic(self):
         self.source.tool("topics", "--create", "--topic", "orders")
         self.a.produce("orders", range(3))
         self.a.commit("billing", "orders", 3)
@@ -399,7 +399,7 @@ class Security(TwoClusters):
         mirror.wait("the group's offset", lambda: self.b.committed("billing", "A.orders") == 3)
         self.assertIn("checkpointsNotLoaded", mirror.log())
 
-    def test_a_topic_that_the_user_may_not_read_appears_in_the_status_and_stalls_no_other_topic(self):
+    def test_a_source_topic_without_read_permission_is_reported_while_other_topics_are_mirrored(self):
         for topic in "denied", "orders":
             self.source.tool("topics", "--create", "--topic", topic)
             self.a.produce(topic, [0])
@@ -420,7 +420,7 @@ class Security(TwoClusters):
             lambda: "denied-0" not in mirror.get("/A/B/connectors/MirrorSourceConnector/status")[1],
         )
 
-    def test_wrong_credentials_are_reported_without_the_password(self):
+    def test_mirror_maker_reports_wrong_credentials_without_revealing_the_password(self):
         wrong = plain("ann", "not-the-password")
         mirror = self.start_mirror({**self.LOGIN, "B.sasl.jaas.config": wrong})
         self.assertEqual(mirror.process.wait(180), 1)
@@ -437,7 +437,7 @@ class Security(TwoClusters):
 
 
 class BadInput(TwoClusters):
-    def test_mirroring_continues_despite_a_failed_topic_creation_and_malformed_internal_records(self):
+    def test_an_invalid_topic_or_internal_record_does_not_stop_the_mirroring_of_other_topics(self):
         for name in "orders", "x" * 249, "mm2-offset-syncs.B.internal":
             self.source.create_topic(name)
         self.target.create_topic("A.checkpoints.internal")
@@ -457,7 +457,7 @@ class BadInput(TwoClusters):
         sample = 'mirrorsourceconnector_record_count{source="A",target="B",topic="A.orders",partition="0"} 3\n'
         mirror.wait("the metric", lambda: sample in mirror.get("/A/B/metrics")[1])
 
-    def test_a_record_that_is_too_large_fails_its_task_until_the_limit_is_raised(self):
+    def test_an_oversized_record_fails_the_mirror_task_until_the_size_limit_is_raised(self):
         self.source.create_topic("images", max_message_bytes=3000000)
         producer = Producer({**self.a.client, "message.max.bytes": 3000000})
         producer.produce("images", bytes(2000000))
@@ -480,7 +480,7 @@ class BadInput(TwoClusters):
 
 
 class InvalidFiles(unittest.TestCase):
-    def test_an_invalid_file_ends_the_process_with_a_message_that_names_the_setting(self):
+    def test_mirror_maker_exits_and_names_the_setting_if_its_properties_file_is_invalid(self):
         for settings, arguments, message in [
             ({"clusters": None}, [], 'Missing required configuration "clusters"'),
             ({"clusters": "A"}, [], "There is no replication flow to run."),
@@ -501,7 +501,7 @@ class InvalidFiles(unittest.TestCase):
                 self.assertEqual(mirror.start().process.wait(120), 1)
                 self.assertIn(message, mirror.log())
 
-    def test_settings_without_effect_and_possible_cycles_cause_warnings(self):
+    def test_mirror_maker_warns_about_valid_settings_that_are_probably_mistakes(self):
         mirror = MirrorMaker(
             self,
             {
@@ -515,7 +515,7 @@ class InvalidFiles(unittest.TestCase):
         mirror.wait_for_log("IdentityReplicationPolicy cannot detect cycles.")
         self.assertEqual(mirror.terminate(), 0)
 
-    def test_an_unknown_setting_at_any_level_causes_a_warning_with_the_nearest_name(self):
+    def test_mirror_maker_suggests_the_most_similar_name_for_a_misspelled_setting(self):
         nearest = {
             "A->B.topic": "A->B.topics",
             "replication.factr": "replication.factor",
@@ -547,7 +547,7 @@ class InvalidFiles(unittest.TestCase):
 
 
 class OnAConnectWorker(TwoClusters):
-    def test_the_source_connector_is_validated_and_its_offsets_can_be_changed(self):
+    def test_the_mirror_source_connector_can_be_managed_through_the_rest_api_of_a_connect_worker(self):
         directory = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-connect-"))
         worker = StandaloneWorker(
             self.target,

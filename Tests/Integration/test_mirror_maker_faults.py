@@ -91,7 +91,7 @@ class RecreatedTopics(base.TwoClusters):
 
 
 class UnusualTopics(base.TwoClusters):
-    def test_a_compacted_topic_is_mirrored_and_translated_across_its_gaps(self):
+    def test_group_offsets_are_translated_across_the_offset_gaps_of_a_compacted_topic(self):
         self.source.nodes[1].write_config(log_cleaner_backoff_ms=100)
         self.source.kill_and_restart(120)
         self.source.create_topic("orders", cleanup_policy="compact", segment_ms=1, min_cleanable_dirty_ratio=0)
@@ -108,7 +108,7 @@ class UnusualTopics(base.TwoClusters):
         mirror.wait("the group's offset", lambda: self.b.committed("billing", "A.orders") == copies.index(20))
         self.assertNotIn("sourceOffsetReset", mirror.log())
 
-    def test_batches_are_split_to_fit_the_target_topic_and_a_larger_record_is_not_skipped(self):
+    def test_mirror_maker_skips_no_record_if_the_target_topic_has_a_lower_size_limit(self):
         self.source.create_topic("orders")
         self.target.create_topic("A.orders", max_message_bytes=2000)
         self.a.produce("orders", [*range(2000), "0" * 3000 + "2000", 2001])
@@ -119,7 +119,7 @@ class UnusualTopics(base.TwoClusters):
         self.tool(self.target, "configs", "--alter", "--topic", "A.orders", "--delete-config", "max.message.bytes")
         mirror.start().wait("all records", lambda: set(self.b.numbers("A.orders")) == set(range(2002)))
 
-    def test_aliases_that_contain_the_separator_form_no_cycle(self):
+    def test_cluster_aliases_that_contain_the_separator_cause_no_replication_cycle(self):
         self.source.create_topic("orders")
         settings = flow_settings(self.source.bootstrap, self.target.bootstrap)
         settings = {name.replace("A", "eu.1").replace("B", "us.1"): value for name, value in settings.items()}
@@ -131,7 +131,7 @@ class UnusualTopics(base.TwoClusters):
 
 
 class Outages(base.TwoClusters):
-    def test_the_status_names_an_unreachable_source_cluster_at_the_start_and_later(self):
+    def test_the_connector_status_names_the_source_cluster_whenever_that_cluster_is_unreachable(self):
         self.source.create_topic("orders")
         self.source.nodes[1].kill()
         mirror = self.start_mirror({"admin.timeout.ms": 3000, **base.listener(0)}, ONE_WAY)
@@ -228,7 +228,7 @@ class LeaderFailover(base.ContinuousLoad):
 
 
 class CommonFiles(base.TwoClusters):
-    def test_topics_keep_their_names_with_empty_aliases_and_a_lookahead_filter_selects_them(self):
+    def test_selected_topics_are_mirrored_under_their_original_names_if_the_cluster_aliases_are_empty(self):
         for topic in "orders", "B.orders", "app-internal":
             self.source.create_topic(topic)
             self.a.produce(topic, [1])

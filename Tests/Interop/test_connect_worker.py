@@ -50,7 +50,7 @@ class WorkerTakeover(unittest.TestCase):
         eventually(lambda: worker.offset("in") == {"position": os.path.getsize(self.input)}, worker.log, timeout=300)
         self.assertEqual([record.value().decode() for record in self.reader.read("lines")], self.lines)
 
-    def test_standalone_workers_read_each_others_offsets_file(self):
+    def test_java_and_martlet_standalone_workers_read_each_others_offsets_file(self):
         for command in kafka_worker("connect-standalone"), None, kafka_worker("connect-standalone"):
             worker = self.start(
                 StandaloneWorker(
@@ -66,7 +66,7 @@ class WorkerTakeover(unittest.TestCase):
             self.copy_a_line(worker)
             worker.terminate()
 
-    def test_a_java_worker_accepts_the_connect_tool_and_ignores_the_progress_field_of_a_status(self):
+    def test_the_connect_command_works_with_a_java_worker_whose_status_topic_has_martlet_fields(self):
         worker = self.start(
             distributed_worker(
                 self.cluster,
@@ -105,13 +105,13 @@ class WorkerTakeover(unittest.TestCase):
         for words in ["restart", "in"], ["stop", "in"], ["offsets", "reset", "in"], ["delete", "in"]:
             connect(*words)
 
-    def test_distributed_workers_form_one_cluster_and_take_over_from_each_other(self):
+    def test_java_and_martlet_workers_take_over_each_others_tasks_with_the_sessioned_protocol(self):
         self.take_over("sessioned")
 
-    def test_distributed_workers_form_one_cluster_with_the_compatible_protocol(self):
+    def test_java_and_martlet_workers_take_over_each_others_tasks_with_the_compatible_protocol(self):
         self.take_over("compatible")
 
-    def test_distributed_workers_form_one_cluster_with_the_eager_protocol(self):
+    def test_java_and_martlet_workers_take_over_each_others_tasks_with_the_eager_protocol(self):
         self.take_over("eager")
 
     def take_over(self, protocol):

@@ -45,7 +45,7 @@ class Takeover(InteropTest):
         self.assertEqual(self.b.numbers("A.orders"), list(range(self.count)))
         node.wait("the group's offset", lambda: self.b.committed("billing", "A.orders") == self.count)
 
-    def test_each_mirror_maker_continues_from_the_offsets_of_the_other(self):
+    def test_java_and_martlet_mirror_makers_continue_from_each_others_offsets(self):
         kafka, martlet = self.kafka_node(self.settings), MirrorMaker(self, self.settings)
         self.mirror_more(kafka.start())
         kafka.terminate()
@@ -97,7 +97,7 @@ class Takeover(InteropTest):
             self.assertEqual(len(printed.splitlines()), count)
             self.assertEqual(run("console-consumer", *arguments).stdout, printed)
 
-    def test_nodes_are_replaced_one_by_one_with_exactly_once_support(self):
+    def test_replacing_a_java_mirror_maker_node_with_a_martlet_node_preserves_exactly_once_delivery(self):
         def settings(number):
             return {
                 **self.settings,

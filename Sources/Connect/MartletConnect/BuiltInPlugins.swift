@@ -8,16 +8,10 @@ internal import ConnectMirror
 
 /// The plug-ins that `martlet connect-standalone` and `martlet connect-distributed` offer.
 public enum BuiltInPlugins {
-    /// The list, with one line for each module.
+    /// All built-in connectors, converters, transforms and predicates.
     public static let all: [Plugin] = Array(
         [
-            ConverterPlugins.all,
-            SchemaConverterPlugins.all,
-            TransformPlugins.all,
-            FilePlugins.all,
-            HTTPPlugins.all,
-            MirrorPlugins.all,
-            PostgresPlugins.all,
-            SQLPlugins.all,
+            ConverterPlugins.all, SchemaConverterPlugins.all, TransformPlugins.all, FilePlugins.all,
+            HTTPPlugins.all, MirrorPlugins.all, PostgresPlugins.all, SQLPlugins.all,
         ].joined())
 }

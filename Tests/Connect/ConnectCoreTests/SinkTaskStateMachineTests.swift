@@ -129,7 +129,7 @@ private let recordScripts = [
             "finishRebalance put(10,11) warn(putFailed) backoff(300) put(10,11) warn(putFailed) backoff(500) "
             + "backoff(100) put(10,11) \(finalCommit) finish"),
     SinkScript(
-        testDescription: "the backoff that the task requests replaces the default",
+        testDescription: "a backoff that the sink task requests replaces the default retry delay",
         errors: ["put": [.retriable]],
         request: ("put", { $0.requestedBackoff = .milliseconds(7) }),
         expected:
@@ -152,7 +152,8 @@ private let recordScripts = [
         signals: TaskStopSignals(hasSessionExpired: true),
         expected: "finishRebalance sleep preCommit(10) flushDeadLetters commit(10) close finish"),
     SinkScript(
-        testDescription: "a seek in open is performed before the rebalance ends",
+        testDescription:
+            "a seek that the task requests in open() precedes the end of the rebalance",
         request: ("open", { $0.requestedSeeks = [SinkScript.partition: 10] }),
         expected: "seek(10) finishRebalance put(10,11) \(finalCommit) finish"),
     SinkScript(
@@ -214,7 +215,7 @@ private let commitScripts = [
 @Suite("Decisions of a sink task")
 struct SinkTaskStateMachineTests {
     @Test(arguments: recordScripts + commitScripts)
-    fileprivate func `a sink task puts, commits, rewinds and closes in the expected order`(
+    fileprivate func `a sink task performs exactly the expected steps for each scripted scenario`(
         script: SinkScript
     ) {
         #expect(script.transcript() == script.expected)

@@ -209,14 +209,14 @@ private let exactlyOnceScripts = [
 @Suite("Decisions of a source task")
 struct SourceTaskStateMachineTests {
     @Test(arguments: atLeastOnceScripts + exactlyOnceScripts)
-    fileprivate func `a source task commits, retries and stops in the expected order`(
+    fileprivate func `a source task performs exactly the expected steps for each scripted scenario`(
         script: SourceScript
     ) {
         #expect(script.transcript() == script.expected)
     }
 
     @Test(arguments: [TransactionBoundary?.none, .poll, .interval, .connector])
-    func `a paused source task is not polled, and commits only an interval transaction`(
+    func `a paused source task does no work except to commit an interval transaction`(
         boundary: TransactionBoundary?
     ) {
         var machine = SourceTaskStateMachine(

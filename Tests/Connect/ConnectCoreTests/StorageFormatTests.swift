@@ -37,7 +37,7 @@ struct StorageFormatTests {
         }
     }
 
-    @Test func `status keys are split correctly if names contain separators`() {
+    @Test func `a status record's key is parsed even if the connector name has separators`() {
         let status = ConnectorOrTaskStatus(
             .failed, trace: "t", workerID: "h:1", generation: 4, version: "1")
         let records: [StatusRecord] = [
@@ -49,8 +49,7 @@ struct StorageFormatTests {
     }
 
     @Test
-    func `task configurations take effect only after a commit record and only if none is missing`()
-    {
+    func `task configurations take effect only when a commit record follows the complete set`() {
         var config = ClusterConfigState()
         config.append([.connector("a", [:]), .task(Job("a", task: 1), [:])])
         #expect(config.jobs == [Job("a")])
@@ -72,7 +71,9 @@ struct StorageFormatTests {
         #expect(config.tasksToFence(of: "a") == [Job("a", task: 0), Job("a", task: 1)])
     }
 
-    @Test func `an offset is rewritten under the key bytes that a Java worker used`() throws {
+    @Test func `a source offset is updated under the same key bytes that a Java worker used`()
+        throws
+    {
         var table = OffsetTable()
         let key = #"["c",{"z":1,"a":"x"}]"#
         table.apply(entry(key, #"{"position":7}"#))
@@ -81,8 +82,7 @@ struct StorageFormatTests {
         #expect(try table.entries(storing: [partition: nil], of: "c") == [entry(key, nil)])
     }
 
-    @Test func `the offsets file decodes to the encoded entries, and a truncated file is rejected`()
-    {
+    @Test func `an offsets file decodes to its original entries only if it is complete`() {
         let entries = [entry("k1", "v1"), entry("k2", nil), entry("k3", "")]
         let file = JavaOffsetsFile.encode(entries)
         #expect(JavaOffsetsFile.decode(file) == entries)

@@ -18,7 +18,7 @@ struct TaskReportingTests {
         #expect(results == [[90, 60, 4], [60, 60, 2], [nil, nil, 0]])
     }
 
-    @Test func `a status record keeps the progress and the retried error of a task`() {
+    @Test func `a task's activity is unchanged after its status is encoded and decoded`() {
         var status = ConnectorOrTaskStatus(.running, workerID: "worker:8083", generation: 3)
         status.activity.progress = TaskProgress(activity: "snapshot", completed: 5, total: 9)
         status.activity.retryCause = "The database is unreachable."

@@ -110,7 +110,7 @@ struct WorkerDecisionTests {
         #expect(batches.takeCommittable() == offset(3) && batches.isEmpty)
     }
 
-    @Test func `a retriable error is retried until the timeout, and never skipped`() {
+    @Test func `a record with a retriable error fails the task after the retry timeout`() {
         let policy = RecordErrorPolicy(
             toleratesAll: true, retryTimeout: .seconds(1), backoffMax: .seconds(60))
         let retriable = ConnectError(.retriable, "")

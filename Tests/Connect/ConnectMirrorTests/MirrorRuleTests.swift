@@ -5,7 +5,7 @@ import Testing
 
 @Suite("MirrorMaker's rules")
 struct MirrorRuleTests {
-    @Test func `topic names reveal cycles, heartbeats and internal topics under both policies`() {
+    @Test func `a replication policy classifies a topic by the aliases and suffix in its name`() {
         let (standard, identity) = (ReplicationPolicy(), ReplicationPolicy(keepsNames: true))
         let custom = ReplicationPolicy(separator: "__", internalSeparator: "__")
         // The flow is A->B. The flags are: a cycle, a heartbeat topic, an internal topic.
@@ -64,7 +64,7 @@ struct MirrorRuleTests {
 
     @Test
     func
-        `the offset sync history stays small and adds at most half of a group's lag to its replay`()
+        `discarding old offset syncs makes a group reread at most half of its lag in addition`()
     {
         var history = OffsetSyncHistory()
         let latest: Int64 = 500_000
@@ -85,8 +85,7 @@ struct MirrorRuleTests {
         #expect([100, 500, .max].map(history.translate) == [nil, 0, 1])
     }
 
-    @Test func `offset syncs invalidate only the checkpoints from before the target lost records`()
-    {
+    @Test func `a checkpoint is outdated only if the target partition has since lost records`() {
         var history = OffsetSyncHistory()
         for (upstream, downstream) in [(100, 0), (200, 100)] as [(Int64, Int64)] {
             history.add(upstream: upstream, downstream: downstream)

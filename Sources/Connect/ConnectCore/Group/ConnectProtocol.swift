@@ -59,9 +59,9 @@ public struct WorkerAssignment: Hashable, Sendable {
         writer.shortString(leader)
         writer.shortString(leaderURL)
         writer.int64(configOffset)
-        writer.jobs(added)
+        writer.writeJobs(added)
         guard groupProtocol != .eager else { return writer.finish() }
-        writer.jobs(revoked)
+        writer.writeJobs(revoked)
         writer.int32(Int32(clamping: delay.inMilliseconds))
         return writer.finish()
     }
@@ -73,9 +73,9 @@ public struct WorkerAssignment: Hashable, Sendable {
         leader = try reader.shortString()
         leaderURL = try reader.shortString()
         configOffset = try reader.int64()
-        added = try reader.jobs()
+        added = try reader.readJobs()
         guard version != GroupProtocol.eager.version else { return }
-        revoked = try reader.jobs()
+        revoked = try reader.readJobs()
         delay = .milliseconds(max(0, try reader.int32()))
     }
 }
@@ -124,7 +124,7 @@ extension ByteWriter {
     }
 
     /// Writes each connector's name followed by its task numbers. The number -1 stands for the connector itself.
-    fileprivate mutating func jobs(_ jobs: [Job]) {
+    fileprivate mutating func writeJobs(_ jobs: [Job]) {
         let groups = Dictionary(grouping: jobs, by: \.connector).sorted { $0.key < $1.key }
         int32(Int32(groups.count))
         for (connector, jobs) in groups {
@@ -140,7 +140,7 @@ extension ByteReader {
         try string(max(0, Int(try int16())))
     }
 
-    fileprivate mutating func jobs() throws(DecodeError) -> [Job] {
+    fileprivate mutating func readJobs() throws(DecodeError) -> [Job] {
         var jobs: [Job] = []
         for _ in 0..<max(0, try int32()) {
             let connector = try shortString()

@@ -42,7 +42,7 @@ public struct CooperativeAssignor: Sendable {
         }
         for isTask in [false, true] {
             let kind = free.filter { $0.isTask == isTask }
-            Self.distribute(kind, isTask: isTask, &kept, &results, rebalances: waiting.isEmpty)
+            Self.distributeJobs(kind, isTask: isTask, &kept, &results, rebalances: waiting.isEmpty)
         }
         previousOwners = waiting
         for index in members.indices {
@@ -69,23 +69,23 @@ public struct CooperativeAssignor: Sendable {
 
     /// Assigns the free jobs of one kind to the least loaded members. The method then revokes jobs until the loads will
     /// differ by at most one after the next rebalance.
-    private static func distribute(
+    private static func distributeJobs(
         _ free: [Job], isTask: Bool, _ kept: inout [[Job]], _ results: inout [WorkerAssignment],
         rebalances: Bool
     ) {
         var loads = kept.indices.map {
             (kept[$0] + results[$0].added).count { $0.isTask == isTask }
         }
-        func leastLoaded() -> Int { loads.indices.min { loads[$0] < loads[$1] } ?? 0 }
+        func leastLoadedMember() -> Int { loads.indices.min { loads[$0] < loads[$1] } ?? 0 }
         for job in free {
-            let member = leastLoaded()
+            let member = leastLoadedMember()
             results[member].added.append(job)
             loads[member] += 1
         }
         while rebalances, let most = loads.indices.max(by: { loads[$0] < loads[$1] }),
-            loads[most] - loads[leastLoaded()] > 1
+            loads[most] - loads[leastLoadedMember()] > 1
         {
-            let receiver = leastLoaded()
+            let receiver = leastLoadedMember()
             if let index = results[most].added.lastIndex(where: { $0.isTask == isTask }) {
                 results[receiver].added.append(results[most].added.remove(at: index))
             } else if let index = indexToRevoke(from: kept[most], isTask: isTask) {

@@ -159,7 +159,7 @@ public struct WorkerMembership: Sendable {
             if case .stable = state { isRejoinNeeded = true } else { state = .unjoined }
         case .unknownMemberId?, .illegalGeneration?:
             if code == .unknownMemberId { memberID = "" }
-            loseJobs()
+            giveUpAllJobs()
         default:
             disconnect()
             notBefore = now + Self.retryBackoff
@@ -177,7 +177,7 @@ public struct WorkerMembership: Sendable {
     {
         if now >= sessionEndsAt {
             disconnect()
-            loseJobs()
+            giveUpAllJobs()
         } else {
             if now >= rejoinAt { (isRejoinNeeded, rejoinAt) = (true, .distantFuture) }
             if let assignment, config.jobsChangedAt > assignment.configOffset {
@@ -225,12 +225,13 @@ public struct WorkerMembership: Sendable {
             findCoordinator()
         case .assigning(let members):
             state = .syncing
-            effects.append(.sync(members.isEmpty ? [] : assign(members, config, now: now)))
+            effects.append(
+                .sync(members.isEmpty ? [] : computeAssignments(members, config, now: now)))
         case .readingConfig: break
         }
     }
 
-    private mutating func assign(
+    private mutating func computeAssignments(
         _ members: [(id: Identifier, metadata: WorkerMetadata)], _ config: ClusterConfigState,
         now: Instant
     ) -> [MemberAssignment] {
@@ -263,7 +264,7 @@ public struct WorkerMembership: Sendable {
     }
 
     /// Gives up all connectors and tasks, because the group may have assigned them to other workers.
-    private mutating func loseJobs() {
+    private mutating func giveUpAllJobs() {
         (jobs, assignment, state) = ([], nil, .unjoined)
         (sessionEndsAt, rejoinAt) = (.distantFuture, .distantFuture)
     }

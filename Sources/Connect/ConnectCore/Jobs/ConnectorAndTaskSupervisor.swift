@@ -28,7 +28,7 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         case failed(ConnectorOrTaskFailure, restartAt: Instant)
     }
 
-    private struct Entry {
+    private struct SupervisedJob {
         var phase = Phase.idle
         /// The `ConnectorOrTaskSpec.version` of the last run.
         var version: Int64?
@@ -49,7 +49,7 @@ public struct ConnectorAndTaskSupervisor: Sendable {
     private static let publishBackoff = Duration.milliseconds(500)
 
     private let policy: RestartPolicy
-    private var entries: [Job: Entry] = [:]
+    private var entries: [Job: SupervisedJob] = [:]
     private var runCount = 0
     private var effects: [Effect] = []
 
@@ -100,7 +100,7 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         entries[run.job] = entry
     }
 
-    /// Restarts a connector or task. Returns false if it is not assigned to this worker.
+    /// Restarts a connector or task. Returns false if the job is not assigned to this worker.
     @discardableResult
     public mutating func restart(_ job: Job, onlyIfFailed: Bool = false) -> Bool {
         guard let phase = entries[job]?.phase else { return false }
@@ -127,13 +127,13 @@ public struct ConnectorAndTaskSupervisor: Sendable {
     ) -> [Effect] {
         for job in assigned.union(entries.keys).sorted() {
             guard assigned.contains(job), let spec = ConnectorOrTaskSpec(job, in: config) else {
-                release(job, isDeleted: !config.contains(job))
+                releaseJob(job, isDeleted: !config.contains(job))
                 continue
             }
-            var entry = entries[job] ?? Entry()
+            var entry = entries[job] ?? SupervisedJob()
             let target = config.targetState(of: job.connector)
-            advance(&entry, spec, target, mayStart: mayStart, now: now)
-            report(&entry, job, target)
+            reconcileRun(&entry, spec, target, mayStart: mayStart, now: now)
+            reportStatus(&entry, job, target)
             if !job.isTask, mayStart, let connector = config.connectors[job.connector] {
                 publishTasks(&entry, job.connector, connector, target, now: now)
             }
@@ -143,7 +143,7 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         return effects
     }
 
-    private mutating func release(_ job: Job, isDeleted: Bool) {
+    private mutating func releaseJob(_ job: Job, isDeleted: Bool) {
         switch entries[job]?.phase {
         case nil, .stopping: break
         case .active(let run, _):
@@ -155,9 +155,9 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         }
     }
 
-    private mutating func advance(
-        _ entry: inout Entry, _ spec: ConnectorOrTaskSpec, _ target: TargetState, mayStart: Bool,
-        now: Instant
+    private mutating func reconcileRun(
+        _ entry: inout SupervisedJob, _ spec: ConnectorOrTaskSpec, _ target: TargetState,
+        mayStart: Bool, now: Instant
     ) {
         // As in Kafka, pausing stops the connector itself but keeps its tasks.
         let shouldRun = target == .started || (target == .paused && spec.job.isTask)
@@ -186,7 +186,9 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         }
     }
 
-    private mutating func report(_ entry: inout Entry, _ job: Job, _ target: TargetState) {
+    private mutating func reportStatus(
+        _ entry: inout SupervisedJob, _ job: Job, _ target: TargetState
+    ) {
         switch entry.phase {
         case .idle where target != .started && !job.isTask:
             setStatus(&entry, job, target == .paused ? .paused : .stopped)
@@ -198,7 +200,8 @@ public struct ConnectorAndTaskSupervisor: Sendable {
     }
 
     private mutating func setStatus(
-        _ entry: inout Entry, _ job: Job, _ state: ConnectorOrTaskStatus.State, trace: String? = nil
+        _ entry: inout SupervisedJob, _ job: Job, _ state: ConnectorOrTaskStatus.State,
+        trace: String? = nil
     ) {
         guard entry.reported?.state != state || entry.reported?.trace != trace else { return }
         entry.reported = (state, trace)
@@ -208,9 +211,8 @@ public struct ConnectorAndTaskSupervisor: Sendable {
     /// Sends a connector's task configurations to the leader if they have changed. A change of only the connector's
     /// settings also requires this, because tasks take their converters and transforms from those settings.
     private mutating func publishTasks(
-        _ entry: inout Entry, _ name: String, _ connector: ClusterConfigState.Connector,
-        _ target: TargetState,
-        now: Instant
+        _ entry: inout SupervisedJob, _ name: String, _ connector: ClusterConfigState.Connector,
+        _ target: TargetState, now: Instant
     ) {
         guard now >= entry.publishAt, let tasks = target == .stopped ? [] : entry.proposedTasks,
             tasks != connector.tasks

@@ -76,7 +76,7 @@ public enum ConfigRecord: Hashable, Sendable {
         guard entry.key.count <= Int16.max, let key = entry.keyText else { return nil }
         let record: ConfigRecord?
         if let bytes = entry.value {
-            record = JSONValue(bytes: bytes).flatMap { Self.decode(key, $0) }
+            record = JSONValue(bytes: bytes).flatMap { Self.decodeRecord(key, $0) }
         } else if let name = key.removing(prefix: "connector-") {
             record = .connector(String(name), nil)
         } else {
@@ -86,29 +86,31 @@ public enum ConfigRecord: Hashable, Sendable {
         self = record
     }
 
-    private static func decode(_ key: String, _ value: JSONValue) -> ConfigRecord? {
-        func name(_ prefix: String) -> String? { key.removing(prefix: prefix).map(String.init) }
-        func count(_ field: String) -> Int? {
+    private static func decodeRecord(_ key: String, _ value: JSONValue) -> ConfigRecord? {
+        func nameAfterPrefix(_ prefix: String) -> String? {
+            key.removing(prefix: prefix).map(String.init)
+        }
+        func taskCount(_ field: String) -> Int? {
             value[field]?.number?.int64.flatMap {
                 (0...Int64(tasksMax)).contains($0) ? Int($0) : nil
             }
         }
-        if let name = name("connector-") {
+        if let name = nameAfterPrefix("connector-") {
             return value["properties"]?.settings.map { .connector(name, $0) }
         } else if let job = key.removing(prefix: "task-").flatMap(Job.init(taskName:)) {
             return value["properties"]?.settings.map { .task(job, $0) }
-        } else if let name = name("commit-") {
-            return count("tasks").map { .commit(name, taskCount: $0) }
-        } else if let name = name("target-state-") {
+        } else if let name = nameAfterPrefix("commit-") {
+            return taskCount("tasks").map { .commit(name, taskCount: $0) }
+        } else if let name = nameAfterPrefix("target-state-") {
             let state = value["state.v2"]?.string ?? value["state"]?.string
             return state.flatMap(TargetState.init).map { .targetState(name, $0) }
-        } else if let name = name("tasks-fencing-") {
-            return count("task-count").map { .fencing(name, taskCount: $0) }
-        } else if let name = name("restart-connector-") {
+        } else if let name = nameAfterPrefix("tasks-fencing-") {
+            return taskCount("task-count").map { .fencing(name, taskCount: $0) }
+        } else if let name = nameAfterPrefix("restart-connector-") {
             return .restart(
                 name, includesTasks: value["include-tasks"]?.bool ?? false,
                 onlyFailed: value["only-failed"]?.bool ?? false)
-        } else if let name = name("logger-cluster-") {
+        } else if let name = nameAfterPrefix("logger-cluster-") {
             return value["level"]?.string.map { .loggerLevel(name, level: $0) }
         }
         guard key == "session-key",

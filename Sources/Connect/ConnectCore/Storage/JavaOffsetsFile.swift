@@ -6,13 +6,16 @@ public import Bytes
 /// names.
 public enum JavaOffsetsFile {
     private static let mapHeader: [UInt8] =
-        [0xAC, 0xED, 0, 5, 0x73, 0x72] + name("java.util.HashMap")
-        + [0x05, 0x07, 0xDA, 0xC1, 0xC3, 0x16, 0x60, 0xD1, 3, 0, 2, 0x46] + name("loadFactor") + [
+        [0xAC, 0xED, 0, 5, 0x73, 0x72] + javaString("java.util.HashMap")
+        + [0x05, 0x07, 0xDA, 0xC1, 0xC3, 0x16, 0x60, 0xD1, 3, 0, 2, 0x46] + javaString("loadFactor")
+        + [
             0x49
         ]
-        + name("threshold") + [0x78, 0x70]
+        + javaString("threshold") + [0x78, 0x70]
     private static let arrayClass: [UInt8] =
-        [0x72] + name("[B") + [0xAC, 0xF3, 0x17, 0xF8, 0x06, 0x08, 0x54, 0xE0, 2, 0, 0, 0x78, 0x70]
+        [0x72] + javaString("[B") + [
+            0xAC, 0xF3, 0x17, 0xF8, 0x06, 0x08, 0x54, 0xE0, 2, 0, 0, 0x78, 0x70,
+        ]
     /// A reference to `arrayClass`, which is the third object of the stream.
     private static let arrayClassReference: [UInt8] = [0x71, 0, 0x7E, 0, 2]
     private static let firstArrayHandle = 0x7E_0003
@@ -21,7 +24,9 @@ public enum JavaOffsetsFile {
     private static let (nullTag, referenceTag, arrayTag, endTag): (UInt8, UInt8, UInt8, UInt8) =
         (0x70, 0x71, 0x75, 0x78)
 
-    private static func name(_ text: String) -> [UInt8] { [0, UInt8(text.utf8.count)] + text.utf8 }
+    private static func javaString(_ text: String) -> [UInt8] {
+        [0, UInt8(text.utf8.count)] + text.utf8
+    }
 
     public static func encode(_ entries: [LogEntry]) -> SharedBytes {
         var writer = ByteWriter()
@@ -48,39 +53,39 @@ public enum JavaOffsetsFile {
         if file.isEmpty { return [] }
         var reader = ByteReader(file)
         var arrays: [SharedBytes] = []
-        func expect(_ bytes: [UInt8]) throws {
-            guard try reader.bytes(bytes.count).array == bytes else { throw Malformed() }
+        func expectBytes(_ bytes: [UInt8]) throws {
+            guard try reader.bytes(bytes.count).array == bytes else { throw MalformedFileError() }
         }
         func readArray() throws -> SharedBytes? {
             switch try reader.integer() as UInt8 {
             case nullTag: return nil
             case referenceTag:
                 let index = Int(try reader.int32()) - firstArrayHandle
-                guard arrays.indices.contains(index) else { throw Malformed() }
+                guard arrays.indices.contains(index) else { throw MalformedFileError() }
                 return arrays[index]
             case arrayTag:
-                try expect(arrays.isEmpty ? arrayClass : arrayClassReference)
+                try expectBytes(arrays.isEmpty ? arrayClass : arrayClassReference)
                 arrays.append(try reader.bytes(Int(try reader.uint32())))
                 return arrays.last
-            default: throw Malformed()
+            default: throw MalformedFileError()
             }
         }
         do {
-            try expect(mapHeader)
+            try expectBytes(mapHeader)
             try reader.skip(8)
-            try expect(sizeBlock)
+            try expectBytes(sizeBlock)
             try reader.skip(4)
             var entries: [LogEntry] = []
             for _ in 0..<(try reader.uint32()) {
                 let (key, value) = (try readArray(), try readArray())
                 if let key { entries.append(LogEntry(key: key, value: value)) }
             }
-            try expect([endTag])
+            try expectBytes([endTag])
             return entries
         } catch {
             return nil
         }
     }
 
-    private struct Malformed: Error {}
+    private struct MalformedFileError: Error {}
 }

@@ -7,18 +7,17 @@ internal import TextFormats
 /// A Java worker looks up a partition by the bytes of its key, whose member order depends on the connector's map type.
 /// This table compares parsed keys, and writes updates under the same key bytes that it has read.
 public struct OffsetTable: Sendable {
-    private struct Stored {
+    private struct StoredOffset {
         var keys: [SharedBytes] = []
         var offset: SourceOffset?
     }
 
-    private var connectors: [String: [SourcePartition: Stored]] = [:]
+    private var connectors: [String: [SourcePartition: StoredOffset]] = [:]
 
     public init() {}
 
     /// Applies a record. Returns false if the record is malformed.
-    @discardableResult
-    public mutating func apply(_ entry: LogEntry) -> Bool {
+    @discardableResult public mutating func apply(_ entry: LogEntry) -> Bool {
         let offset = entry.value.flatMap(JSONValue.init(bytes:)).flatMap(SourceOffset.init(json:))
         guard let key = JSONValue(bytes: entry.key)?.array, key.count == 2,
             let name = key[0].string,
@@ -26,7 +25,7 @@ public struct OffsetTable: Sendable {
             (offset == nil) == (entry.value == nil)
         else { return false }
         let partition = SourcePartition(fields)
-        var stored = connectors[name]?[partition] ?? Stored()
+        var stored = connectors[name]?[partition] ?? StoredOffset()
         if !stored.keys.contains(entry.key) { stored.keys.append(entry.key.detached()) }
         stored.offset = offset
         connectors[name, default: [:]][partition] = stored
@@ -46,7 +45,7 @@ public struct OffsetTable: Sendable {
         for (partition, offset) in offsets {
             let value = try offset?.json().bytes
             var keys = connectors[connector]?[partition]?.keys ?? []
-            if keys.isEmpty { keys = [try Self.key(connector, partition)] }
+            if keys.isEmpty { keys = [try Self.encodeKey(connector, partition)] }
             entries += keys.map { LogEntry(key: $0, value: value) }
         }
         return entries.sorted { $0.key.array.lexicographicallyPrecedes($1.key.array) }
@@ -54,16 +53,16 @@ public struct OffsetTable: Sendable {
 
     /// Encodes a key with its members in the iteration order of a small `java.util.HashMap`, which most Java connectors
     /// use, so that a Java worker can take the offset over.
-    private static func key(_ connector: String, _ partition: SourcePartition) throws(ConnectError)
-        -> SharedBytes
+    private static func encodeKey(_ connector: String, _ partition: SourcePartition)
+        throws(ConnectError) -> SharedBytes
     {
-        func bucket(_ member: JSONValue.Member) -> UInt32 {
+        func hashMapBucket(_ member: JSONValue.Member) -> UInt32 {
             let hash = member.name.utf16.reduce(UInt32(0)) { $0 &* 31 &+ UInt32($1) }
             return (hash ^ hash >> 16) & 15
         }
         let members = try partition.fields.json().members ?? []
         return JSONValue.array([
-            .string(connector), .object(members.sorted { bucket($0) < bucket($1) }),
+            .string(connector), .object(members.sorted { hashMapBucket($0) < hashMapBucket($1) }),
         ]).bytes
     }
 }

@@ -24,7 +24,7 @@ public struct RecordErrorPolicy: Hashable, Sendable {
         )
     }
 
-    /// Decides what follows a failure. `retries` and `elapsed` count from the first failure of the operation.
+    /// Decides whether to retry, skip or fail. `retries` and `elapsed` count from the operation's first failure.
     public func decide(_ error: ConnectError, retries: Int, elapsed: Duration) -> Decision {
         let remaining = retryTimeout.map { $0 - elapsed } ?? backoffMax
         if error.isRetriable, retryTimeout == nil || remaining > .zero {

@@ -34,16 +34,16 @@ public struct SinkTaskStateMachine: Sendable {
         case flushDeadLetters
         /// Commits offsets to the consumer group. The driver logs a failure, and the step itself succeeds.
         case commit(Offsets, waitsForResponse: Bool)
-        /// Waits for this long, or until a stop is requested.
+        /// Waits for the given duration, or until a stop is requested.
         case sleep(Duration)
-        /// Logs an error that does not fail the task, under this event name.
+        /// Logs an error that does not fail the task. The string is the name of the log event.
         case warn(String, ConnectError)
         /// Stops the task. The error is the cause, or nil if the herder requested the stop.
         case finish(ConnectError?)
     }
 
-    /// An entry of the agenda. Each case other than `step` becomes steps when it is first in the agenda.
-    private enum Work {
+    /// An entry of `agenda`, the queue of pending work. `nextStep` expands each case other than `step` into steps.
+    private enum AgendaItem {
         case step(Step)
         case applyTaskRequests
         case pollOrPut(isPaused: Bool)
@@ -54,7 +54,7 @@ public struct SinkTaskStateMachine: Sendable {
     }
 
     /// The position of the task in one partition.
-    private struct Position {
+    private struct PartitionPosition {
         /// The offset after the last record that the task has accepted or that was skipped.
         var consumed: Int64
         /// The offset from which records must be consumed again if the task loses its buffered records.
@@ -74,9 +74,9 @@ public struct SinkTaskStateMachine: Sendable {
     public var requestedBackoff: Duration?
     private let batchSize: Int
     private let commitInterval: Duration
-    private var agenda: [Work] = []
+    private var agenda: [AgendaItem] = []
     private var currentStep = Step.beginIteration
-    private var positions: [SinkPartition: Position] = [:]
+    private var positions: [SinkPartition: PartitionPosition] = [:]
     /// The records that were fetched but are not in a batch yet.
     private var fetchedRecords: ArraySlice<ConsumerRecord> = []
     /// The converted records of `batch`, which the task has not accepted yet.
@@ -117,7 +117,7 @@ public struct SinkTaskStateMachine: Sendable {
         _ records: [ConsumerRecord], of partition: SinkPartition, from first: Int64
     ) {
         if positions[partition] == nil {
-            positions[partition] = Position(consumed: first, safe: first)
+            positions[partition] = PartitionPosition(consumed: first, safe: first)
         }
         if fetchedRecords.isEmpty {
             fetchedRecords = records[...]
@@ -134,12 +134,12 @@ public struct SinkTaskStateMachine: Sendable {
             agenda += [.step(.open(added)), .applyTaskRequests, .step(.finishRebalance)]
         case .revoked(let partitions):
             agenda +=
-                release(partitions.map(SinkPartition.init), commits: true) + [
+                workToRelease(partitions.map(SinkPartition.init), commits: true) + [
                     .step(.finishRebalance)
                 ]
         // Another task may already have committed newer offsets for lost partitions.
         case .lost(let partitions):
-            agenda += release(partitions.map(SinkPartition.init), commits: false)
+            agenda += workToRelease(partitions.map(SinkPartition.init), commits: false)
         case .commitFailed(let error):
             doNext([.warn("offsetCommitFailed", ConnectError(.retriable, "\(error)"))])
         }
@@ -230,7 +230,7 @@ public struct SinkTaskStateMachine: Sendable {
                 guard !safeOffsets.isEmpty, !signals.isAbandoned else { continue }
                 // The next owner of a released partition must see the commit.
                 doNext([.commit(safeOffsets, waitsForResponse: pendingClose != nil)])
-            case .releaseAllPartitions: agenda = release(assignment, commits: true) + agenda
+            case .releaseAllPartitions: agenda = workToRelease(assignment, commits: true) + agenda
             }
         }
     }
@@ -261,7 +261,7 @@ public struct SinkTaskStateMachine: Sendable {
             $0.value >= 0 && assignment.contains($0.key)
         }
         for (partition, offset) in seeks {
-            positions[partition] = Position(consumed: offset, safe: offset)
+            positions[partition] = PartitionPosition(consumed: offset, safe: offset)
         }
         let pauses = exchange(&requestedPauses, with: [])
         // The records that were fetched before a pause are discarded, and fetched again after the pause.
@@ -282,14 +282,14 @@ public struct SinkTaskStateMachine: Sendable {
         convertedRecords.removeAll { partitions.contains($0.origin) }
     }
 
-    private func release(_ partitions: [SinkPartition], commits: Bool) -> [Work] {
+    private func workToRelease(_ partitions: [SinkPartition], commits: Bool) -> [AgendaItem] {
         let released = Set(partitions).intersection(assignment).sorted()
         guard !released.isEmpty else { return [] }
         return (commits ? [.preCommit(released)] : []) + [.step(.close(released))]
     }
 
     /// The `close` step of the release that is in progress, or nil if no partitions are being released.
-    private var pendingClose: Work? {
+    private var pendingClose: AgendaItem? {
         agenda.first { if case .step(.close) = $0 { true } else { false } }
     }
 
@@ -299,7 +299,7 @@ public struct SinkTaskStateMachine: Sendable {
         agenda = (pendingClose.map { [$0] } ?? []) + [.releaseAllPartitions, .step(.finish(error))]
     }
 
-    private mutating func doNext(_ steps: [Step]) { agenda = steps.map(Work.step) + agenda }
+    private mutating func doNext(_ steps: [Step]) { agenda = steps.map(AgendaItem.step) + agenda }
 }
 
 extension SinkPartition {

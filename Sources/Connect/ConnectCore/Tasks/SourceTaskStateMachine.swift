@@ -29,7 +29,7 @@ public struct SourceTaskStateMachine: Sendable {
         case poll
         /// Calls the task's `keepAlive`, and waits for at most this long for the task to be resumed or stopped.
         case waitWhilePaused(Duration)
-        /// Waits for this long, or until a stop is requested.
+        /// Waits for the given duration, or until a stop is requested.
         case sleep(Duration)
         /// Transforms and serializes at least one of these records, starting with the first, and calls `converted`.
         case convert(ArraySlice<SourceRecord>)
@@ -52,18 +52,18 @@ public struct SourceTaskStateMachine: Sendable {
         case flush
         case commitTransaction
         case abortTransaction
-        /// Waits for the submitted records for a part of the shutdown timeout.
+        /// Waits until Kafka has acknowledged the submitted records, for at most half of the shutdown timeout.
         case flushOnShutdown
         /// Aborts the open transaction, which would block `read_committed` consumers until it timed out.
         case abortOnShutdown
-        /// Logs an error that does not fail the task, under this event name.
+        /// Logs an error that does not fail the task. The string is the name of the log event.
         case warn(String, ConnectError)
         /// Stops the task. The error is the cause, or nil if the herder requested the stop.
         case finish(ConnectError?)
     }
 
-    /// An entry of the agenda. Each case other than `step` becomes steps when it is first in the agenda.
-    private enum Work {
+    /// An entry of `agenda`, the queue of pending work. `nextStep` expands each case other than `step` into steps.
+    private enum AgendaItem {
         case step(Step)
         case send(ArraySlice<SourceRecord>)
         case commit
@@ -75,12 +75,12 @@ public struct SourceTaskStateMachine: Sendable {
     /// The maximum number of attempts to fence earlier tasks, which can fail during a rebalance.
     private static let fencingAttemptsMax = 8
 
-    /// Nil if the task does not use transactions.
+    /// The event at which the task commits a transaction, or nil if the task does not use transactions.
     public let boundary: TransactionBoundary?
     /// The time at which the latest commit began.
     public private(set) var lastCommit: Instant
     private let commitInterval: Duration
-    private var agenda: [Work]
+    private var agenda: [AgendaItem]
     private var currentStep = Step.beginIteration
     private var currentStepStart = Instant.zero
     private var hasStarted = false
@@ -97,7 +97,7 @@ public struct SourceTaskStateMachine: Sendable {
     public init(boundary: TransactionBoundary?, commitInterval: Duration, now: Instant) {
         (self.boundary, self.commitInterval, lastCommit) = (boundary, commitInterval, now)
         let fencing: [Step] = [.fenceEarlierTasks, .initializeProducer, .checkTaskIsCurrent]
-        agenda = ((boundary == nil ? [] : fencing) + [.startTask]).map(Work.step)
+        agenda = ((boundary == nil ? [] : fencing) + [.startTask]).map(AgendaItem.step)
     }
 
     // MARK: Results of steps
@@ -210,8 +210,8 @@ public struct SourceTaskStateMachine: Sendable {
                 if case .confirmOffsets = step { unstoredOffsets = [:] }
                 (currentStep, currentStepStart) = (step, now)
                 return step
-            case .send(let records): send(records, signals)
-            case .commit: commit(now: now)
+            case .send(let records): scheduleSend(records, signals)
+            case .commit: scheduleCommit(now: now)
             case .storeCommittableOffsets:
                 guard !unstoredOffsets.isEmpty, !signals.isAbandoned else { continue }
                 doNext([.storeOffsets(unstoredOffsets)])
@@ -224,14 +224,16 @@ public struct SourceTaskStateMachine: Sendable {
     }
 
     /// A task that is stopping still sends the rest of its poll, because the poll's offset may be on the last record.
-    private mutating func send(_ records: ArraySlice<SourceRecord>, _ signals: TaskStopSignals) {
+    private mutating func scheduleSend(
+        _ records: ArraySlice<SourceRecord>, _ signals: TaskStopSignals
+    ) {
         guard !records.isEmpty else { return }
         guard signals.hasSessionExpired else { return doNext([.convert(records)]) }
         guard !signals.isStopRequested else { return shutDown(.interrupted) }
         agenda = [.step(.sleep(TaskStopSignals.sessionCheckInterval)), .send(records)] + agenda
     }
 
-    private mutating func commit(now: Instant) {
+    private mutating func scheduleCommit(now: Instant) {
         lastCommit = now
         guard boundary != nil else {
             return agenda = [.step(.collectCommittableOffsets), .storeCommittableOffsets] + agenda
@@ -258,5 +260,5 @@ public struct SourceTaskStateMachine: Sendable {
         agenda.append(.finish)
     }
 
-    private mutating func doNext(_ steps: [Step]) { agenda = steps.map(Work.step) + agenda }
+    private mutating func doNext(_ steps: [Step]) { agenda = steps.map(AgendaItem.step) + agenda }
 }

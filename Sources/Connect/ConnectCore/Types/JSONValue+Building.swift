@@ -32,7 +32,7 @@ extension JSONValue {
 }
 
 extension String {
-    /// Returns the text after `prefix`, or nil if the text does not start with it. Bytes are compared.
+    /// Returns the text after `prefix`, or nil if the text does not start with the bytes of `prefix`.
     package func removing(prefix: String) -> Substring? {
         utf8.starts(with: prefix.utf8) ? Substring(utf8.dropFirst(prefix.utf8.count)) : nil
     }

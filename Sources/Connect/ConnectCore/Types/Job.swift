@@ -1,4 +1,4 @@
-/// The ID of a connector or of one of its tasks. Workers are assigned both alike, and the code calls either a job.
+/// The ID of a connector or of one of its tasks. A job is the unit that the leader assigns to a worker.
 public struct Job: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let connector: String
     /// The task's number, or nil for the connector itself.

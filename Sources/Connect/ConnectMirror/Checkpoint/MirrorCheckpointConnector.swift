@@ -18,7 +18,7 @@ final class MirrorCheckpointConnector: SourceConnector {
 
     private let flow: ReplicationFlow
     private let context: any ConnectorContext
-    private var timer = PeriodicWork("groupRefresh", every: nil, firstAt: .zero)
+    private var timer = PeriodicTimer("groupRefresh", every: nil, firstAt: .zero)
     private var groups: Set<Identifier> = []
 
     init(config: Config, context: any ConnectorContext) {
@@ -30,7 +30,7 @@ final class MirrorCheckpointConnector: SourceConnector {
 
     func validate() -> [ConfigProblem] {
         MirrorSetting.Side.allCases.flatMap {
-            ClusterSettings(flow: flow, side: $0).problems(
+            ClusterClientSettings(flow: flow, side: $0).configProblems(
                 [.admin, .consumer], worker: context.workerProperties)
         }
     }
@@ -45,7 +45,7 @@ final class MirrorCheckpointConnector: SourceConnector {
             flow.checkpointsTopic, replicas: config[MirrorSetting.checkpointsReplicas])
         groups = try findGroups()
         let interval = MirrorSetting.refreshGroups.interval(in: config)
-        timer = PeriodicWork(
+        timer = PeriodicTimer(
             "groupRefresh", every: interval, firstAt: context.uptime + (interval ?? .zero))
     }
 
@@ -56,7 +56,7 @@ final class MirrorCheckpointConnector: SourceConnector {
             return true
         }
         if groups != before { context.requestTaskReconfiguration() }
-        return PeriodicWork.delay(until: timer, now: context.uptime)
+        return PeriodicTimer.delay(until: timer, now: context.uptime)
     }
 
     /// Returns the selected groups that have an offset in a selected topic.
@@ -91,11 +91,15 @@ final class MirrorCheckpointConnector: SourceConnector {
 
     func taskConfigs(maxTasks: Int) -> [[String: String]] {
         flow.taskConfigs(for: groups.sorted(), maxTasks: maxTasks) { groups in
-            func isPlain(_ group: Identifier) -> Bool {
+            func needsNoEncoding(_ group: Identifier) -> Bool {
                 group.utf8.allSatisfy { $0 > 0x20 && !",$".utf8.contains($0) }
             }
-            let encoded = groups.filter { !isPlain($0) }.map { SharedBytes(utf8: $0.text).base64 }
-            var settings = [Self.groupsSetting: groups.filter(isPlain).joined(separator: ",")]
+            let encoded = groups.filter { !needsNoEncoding($0) }.map {
+                SharedBytes(utf8: $0.text).base64
+            }
+            var settings = [
+                Self.groupsSetting: groups.filter(needsNoEncoding).joined(separator: ",")
+            ]
             settings[Self.encodedGroupsSetting] =
                 encoded.isEmpty ? nil : encoded.joined(separator: ",")
             return settings
@@ -105,21 +109,20 @@ final class MirrorCheckpointConnector: SourceConnector {
     func alterOffsets(_ offsets: [SourcePartition: SourceOffset?]) throws(ConnectError) -> Bool {
         try StoredOffsetFormat(
             textKeys: ["group", "topic"], hasPartitionNumber: true, offsets: 0...0
-        )
-        .check(offsets)
+        ).check(offsets)
         return true
     }
 
     static func makeTask(config: Config, context: any SourceTaskContext) throws(ConnectError)
         -> any SourceTask
     {
-        func list(_ name: String) -> [Substring] {
+        func listSetting(_ name: String) -> [Substring] {
             config.properties[name]?.utf8.split(separator: UInt8(ascii: ",")).map(Substring.init)
                 ?? []
         }
         let groups =
-            list(groupsSetting).map(String.init)
-            + list(encodedGroupsSetting).compactMap { SharedBytes(base64: $0)?.utf8 }
+            listSetting(groupsSetting).map(String.init)
+            + listSetting(encodedGroupsSetting).compactMap { SharedBytes(base64: $0)?.utf8 }
         return try MirrorCheckpointTask(
             ReplicationFlow(config), groups: groups.map { Identifier($0) }, context: context)
     }

@@ -21,7 +21,7 @@ final class MirrorCheckpointTask: SourceTask {
     private var targetEnds: [TopicPartition: Offset] = [:]
     private var latencies: [SourcePartition: PluginMetric] = [:]
     private var hasNewLatencies = false
-    private var (emission, groupSync): (PeriodicWork, PeriodicWork)
+    private var (emission, groupSync): (PeriodicTimer, PeriodicTimer)
 
     init(_ flow: ReplicationFlow, groups: [Identifier], context: any SourceTaskContext)
         throws(ConnectError)
@@ -30,10 +30,10 @@ final class MirrorCheckpointTask: SourceTask {
         source = try MirrorCluster(.source, of: flow, context: context)
         target = try MirrorCluster(.target, of: flow, context: context)
         checkpoints = Dictionary(groups.map { ($0, [:]) }) { $1 }
-        emission = PeriodicWork(
+        emission = PeriodicTimer(
             "checkpoint", every: MirrorSetting.emitCheckpoints.interval(in: flow.config),
             firstAt: context.uptime)
-        groupSync = PeriodicWork(
+        groupSync = PeriodicTimer(
             "groupOffsetSync", every: MirrorSetting.syncGroupOffsets.interval(in: flow.config),
             firstAt: context.uptime)
         syncReader = try InternalTopicReader(
@@ -59,15 +59,17 @@ final class MirrorCheckpointTask: SourceTask {
             try context.workerServices().publish(Array(latencies.values))
         }
         var records: [SourceRecord] = []
-        try emission.runIfDue(context) { () throws(ConnectError) in try emit(into: &records) }
+        try emission.runIfDue(context) { () throws(ConnectError) in
+            try emitCheckpoints(into: &records)
+        }
         // Records must reach the worker at once, because `checkpoints` already contains them.
         guard records.isEmpty else { return records }
-        try groupSync.runIfDue(context, commitInTarget)
-        try syncReader.poll(for: flow.pollTimeout, receive)
+        try groupSync.runIfDue(context, commitOffsetsInTarget)
+        try syncReader.poll(for: flow.pollTimeout, addOffsetSync)
         return []
     }
 
-    private func receive(_ sync: OffsetSync) {
+    private func addOffsetSync(_ sync: OffsetSync) {
         histories[flow.remotePartition(sync.partition), default: OffsetSyncHistory()]
             .add(upstream: sync.upstream, downstream: sync.downstream)
     }
@@ -83,7 +85,7 @@ final class MirrorCheckpointTask: SourceTask {
 
     /// Updates `targetEnds`, and discards the syncs beyond those offsets. The end offset is the only sign that a target
     /// partition was recreated until the partition receives a record and a new sync.
-    private func readTargetEnds(of partitions: Set<TopicPartition>) throws(ConnectError) {
+    private func readTargetEndOffsets(of partitions: Set<TopicPartition>) throws(ConnectError) {
         targetEnds = partitions.isEmpty ? [:] : try target.endOffsets(of: partitions.sorted())
         for (partition, end) in targetEnds {
             histories[partition]?.truncate(toTargetEnd: end.rawValue)
@@ -91,17 +93,17 @@ final class MirrorCheckpointTask: SourceTask {
     }
 
     /// Appends a record for each checkpoint that has changed. Returns false if some group could not be read.
-    private func emit(into records: inout [SourceRecord]) throws(ConnectError) -> Bool {
+    private func emitCheckpoints(into records: inout [SourceRecord]) throws(ConnectError) -> Bool {
         let results = try source.performEach("read group offsets", for: Array(checkpoints.keys)) {
             try await $0.listGroupOffsets($1)
         }
         // A later sync can invalidate earlier syncs, so the task reads the offset-syncs topic to its end.
-        try syncReader.readToEnd(receive)
+        try syncReader.readToEnd(addOffsetSync)
         var consumed: Set<TopicPartition> = []
         for case (_, .success(let offsets)) in results {
             consumed.formUnion(offsets.keys.map(flow.remotePartition))
         }
-        try readTargetEnds(of: consumed.filter { histories[$0] != nil })
+        try readTargetEndOffsets(of: consumed.filter { histories[$0] != nil })
         var isComplete = true
         for (group, result) in results {
             switch result {
@@ -153,10 +155,10 @@ final class MirrorCheckpointTask: SourceTask {
 
     /// Commits the checkpoints of groups that have no members in the target cluster. An offset never moves backwards,
     /// because the group may have made progress there (KIP-545).
-    private func commitInTarget() throws(ConnectError) -> Bool {
-        try readTargetEnds(of: Set(checkpoints.values.flatMap(\.keys)))
+    private func commitOffsetsInTarget() throws(ConnectError) -> Bool {
+        try readTargetEndOffsets(of: Set(checkpoints.values.flatMap(\.keys)))
         // If a recreated partition has already grown beyond a checkpoint, only its new syncs reveal the loss.
-        try syncReader.readToEnd(receive)
+        try syncReader.readToEnd(addOffsetSync)
         let valid = checkpoints.mapValues {
             $0.filter { targetEnds[$0.key] != nil && !isOutdated($0.value) }
         }

@@ -25,13 +25,15 @@ struct OffsetSyncHistory {
         }
         syncs.append((upstream, downstream))
         additions += 1
-        if additions.isMultiple(of: Self.additionsPerCompaction) { compact(latest: upstream) }
+        if additions.isMultiple(of: Self.additionsPerCompaction) {
+            thinOutOldSyncs(latest: upstream)
+        }
     }
 
     /// Discards the syncs of records that the target partition no longer has.
     mutating func truncate(toTargetEnd end: Int64) { syncs.removeAll { $0.downstream >= end } }
 
-    private mutating func compact(latest: Int64) {
+    private mutating func thinOutOldSyncs(latest: Int64) {
         var kept: [Sync] = []
         for sync in syncs {
             while kept.count >= 2,

@@ -31,7 +31,7 @@ final class InternalTopicReader<Record: MirrorRecord> {
     /// Passes the next records to `receive`. Waits for up to `timeout` if there are none.
     func poll(for timeout: Duration, _ receive: (Record) -> Void) throws(ConnectError) {
         var (malformed, lastProblem) = (0, "")
-        for chunk in try consumer.chunks(from: cluster, for: timeout, context) {
+        for chunk in try consumer.pollChunks(from: cluster, for: timeout, context) {
             try chunk.readRecords(from: cluster) { record in
                 do { receive(try Record(key: record.key, value: record.value)) } catch {
                     (malformed, lastProblem) = (
@@ -76,26 +76,26 @@ final class InternalTopicReader<Record: MirrorRecord> {
 }
 
 extension TaskConsumer {
-    /// The maximum number of tolerated errors that one call of `chunks` skips.
+    /// The maximum number of tolerated errors that one call of `pollChunks` skips.
     private static let skippedErrorsMax = 10_000
 
     /// Returns fetched data, which is empty after `timeout` or an interruption.
     ///
     /// - Parameter tolerates: Returns true for an error that must not keep the data of other partitions waiting. The
     ///   consumer returns errors before data, and keeps retrying the partitions that have failed.
-    func chunks(
+    func pollChunks(
         from cluster: MirrorCluster, for timeout: Duration, _ context: any PluginContext,
         tolerates: (ClientError) -> Bool = { _ in false }
     ) throws(ConnectError) -> [FetchedChunk] {
-        func next(within timeout: Duration) throws(ConnectError) -> Event {
+        func nextEvent(within timeout: Duration) throws(ConnectError) -> Event {
             try poll(for: timeout, takesRecords: true, context.interruption) {
                 $0.log(as: "source", to: context.log)
             }
         }
-        var event = try next(within: timeout)
+        var event = try nextEvent(within: timeout)
         for _ in 0..<Self.skippedErrorsMax {
             guard case .failed(let error) = event, tolerates(error) else { break }
-            event = try next(within: .zero)
+            event = try nextEvent(within: .zero)
         }
         switch event {
         case .chunks(let chunks): return chunks
@@ -104,14 +104,14 @@ extension TaskConsumer {
             throw ConnectError(
                 .fatal,
                 "Cluster \(cluster.alias) no longer has offset \(offset.rawValue) of \(partition), which is "
-                    + "the next one to mirror.",
+                    + "the next offset to mirror.",
                 remedy:
                     "To continue without the deleted records, set the consumer's auto.offset.reset to earliest."
             )
         case .failed(.topicRecreated(let partition)):
             throw ConnectError(
                 .fatal,
-                "Topic \(partition.topic) was deleted and created again in cluster \(cluster.alias). Its last "
+                "Topic \(partition.topic) was deleted and created again in cluster \(cluster.alias). The old topic's last "
                     + "records may not have been mirrored.",
                 remedy: "To mirror the new topic, set the consumer's auto.offset.reset to earliest."
             )

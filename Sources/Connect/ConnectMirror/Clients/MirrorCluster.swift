@@ -9,7 +9,7 @@ internal import TextFormats
 ///
 /// A client's settings are merged from the prefixes `SIDE.cluster.` (only connection settings), `ROLE.` and
 /// `SIDE.ROLE.`. A later prefix takes precedence.
-struct ClusterSettings {
+struct ClusterClientSettings {
     typealias Role = ClientSettings.Role
 
     static let tokenURLSetting = "sasl.oauthbearer.token.endpoint.url"
@@ -17,7 +17,7 @@ struct ClusterSettings {
     let flow: ReplicationFlow
     let side: MirrorSetting.Side
 
-    func values(_ role: Role) -> [String: String] {
+    func mergedSettings(_ role: Role) -> [String: String] {
         flow.config.properties(withPrefix: "\(side).cluster.")
             .filter { isConnectionSetting($0.key) }
             .merging(flow.config.properties(withPrefix: "\(role).")) { $1 }
@@ -25,13 +25,13 @@ struct ClusterSettings {
     }
 
     /// Parses the connection and security settings. Blocks while it reads key stores.
-    func client(_ role: Role, worker: [String: String], purpose: String) throws(ConnectError)
-        -> ClientConfiguration
+    func clientConfiguration(_ role: Role, worker: [String: String], purpose: String)
+        throws(ConnectError) -> ClientConfiguration
     {
-        var values = values(role)
+        var values = mergedSettings(role)
         guard values["bootstrap.servers"] != nil else {
             throw ConnectError(
-                .config, "The cluster \(flow.alias(of: side)) has no address.",
+                .config, "The cluster \(flow.alias(of: side)) has no bootstrap servers.",
                 remedy: "Set \(side).cluster.bootstrap.servers.")
         }
         // With a file URL, a REST API user could make the client send a local file to a broker of the user's choice.
@@ -41,34 +41,40 @@ struct ClusterSettings {
         {
             throw ConnectError(
                 .config, "A connector's \(Self.tokenURLSetting) must be an HTTP URL.",
-                remedy: "To allow files, add the setting's name to the worker's \(allowlist).")
+                remedy: "To allow file URLs, add the setting's name to the worker's \(allowlist).")
         }
         let label = "\(flow.sourceAlias)->\(flow.targetAlias)|\(purpose)"
         values["client.id"] = values["client.id"].map { "\($0)|\(label)" } ?? label
         return try ClientSettings.client(Properties(values))
     }
 
-    func consumer() throws(ConnectError) -> ConsumerConfiguration {
+    func consumerConfiguration() throws(ConnectError) -> ConsumerConfiguration {
         var consumer = ConsumerConfiguration()
         consumer.offsetReset = .earliest
-        try ClientSettings.parsing { _ = try consumer.update(from: Properties(values(.consumer))) }
+        try ClientSettings.mappingErrors {
+            _ = try consumer.update(from: Properties(mergedSettings(.consumer)))
+        }
         consumer.allowsAutoTopicCreation = false
         return consumer
     }
 
-    func producer() throws(ConnectError) -> ProducerConfiguration {
+    func producerConfiguration() throws(ConnectError) -> ProducerConfiguration {
         var producer = ProducerConfiguration()
-        try ClientSettings.parsing { _ = try producer.update(from: Properties(values(.producer))) }
+        try ClientSettings.mappingErrors {
+            _ = try producer.update(from: Properties(mergedSettings(.producer)))
+        }
         producer.transactionalID = nil
         return producer
     }
 
     /// Returns a problem if the settings of any of these clients are invalid. This method does not contact the cluster.
-    func problems(_ roles: [Role], worker: [String: String]) -> [ConfigProblem] {
+    func configProblems(_ roles: [Role], worker: [String: String]) -> [ConfigProblem] {
         do throws(ConnectError) {
-            for role in roles { _ = try client(role, worker: worker, purpose: "validation") }
-            if roles.contains(.consumer) { _ = try consumer() }
-            if roles.contains(.producer) { _ = try producer() }
+            for role in roles {
+                _ = try clientConfiguration(role, worker: worker, purpose: "validation")
+            }
+            if roles.contains(.consumer) { _ = try consumerConfiguration() }
+            if roles.contains(.producer) { _ = try producerConfiguration() }
             return []
         } catch {
             return [ConfigProblem("\(side).cluster.bootstrap.servers", error.description)]
@@ -82,7 +88,7 @@ struct MirrorCluster {
     private static let concurrencyMax = 200
 
     let alias: String
-    private let settings: ClusterSettings
+    private let settings: ClusterClientSettings
     private let context: any PluginContext
     private let admin: BlockingAdmin
 
@@ -90,8 +96,8 @@ struct MirrorCluster {
         throws(ConnectError)
     {
         (alias, self.context) = (flow.alias(of: side), context)
-        settings = ClusterSettings(flow: flow, side: side)
-        var client = try settings.client(
+        settings = ClusterClientSettings(flow: flow, side: side)
+        var client = try settings.clientConfiguration(
             .admin, worker: context.workerProperties,
             purpose: "\(context.connectorName)|\(side)-admin")
         client.operationTimeout = .milliseconds(flow.config[MirrorSetting.adminTimeout])
@@ -100,24 +106,26 @@ struct MirrorCluster {
             interruption: context.interruption, timeout: client.operationTimeout * 3)
     }
 
-    private func client(_ role: ClusterSettings.Role, _ purpose: String) throws(ConnectError)
-        -> ClientConfiguration
+    private func clientConfiguration(_ role: ClusterClientSettings.Role, _ purpose: String)
+        throws(ConnectError) -> ClientConfiguration
     {
-        try settings.client(
+        try settings.clientConfiguration(
             role, worker: context.workerProperties, purpose: "\(context.connectorName)|\(purpose)")
     }
 
     func makeConsumer(_ purpose: String, adjust: (inout ConsumerConfiguration) -> Void = { _ in })
         throws(ConnectError) -> TaskConsumer
     {
-        var consumer = try settings.consumer()
+        var consumer = try settings.consumerConfiguration()
         adjust(&consumer)
-        return TaskConsumer(try client(.consumer, purpose), consumer, runtime: admin.runtime)
+        return TaskConsumer(
+            try clientConfiguration(.consumer, purpose), consumer, runtime: admin.runtime)
     }
 
     func makeProducer(_ purpose: String) throws(ConnectError) -> TaskProducer {
         TaskProducer(
-            try client(.producer, purpose), try settings.producer(), runtime: admin.runtime)
+            try clientConfiguration(.producer, purpose), try settings.producerConfiguration(),
+            runtime: admin.runtime)
     }
 
     /// Runs an admin operation. In an error message, the text `operation` follows "The worker could not".
@@ -200,7 +208,7 @@ struct MirrorCluster {
             "internalTopicNotCreated",
             [
                 "cluster": alias, "topic": name, "cause": rejection,
-                "remedy": "Create it with one partition and cleanup.policy=compact.",
+                "remedy": "Create the topic with one partition and cleanup.policy=compact.",
             ])
     }
 }

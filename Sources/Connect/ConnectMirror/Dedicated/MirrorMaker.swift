@@ -14,7 +14,7 @@ public enum MirrorMaker {
     public static func run(file path: String, targets: [String], plugins: [Plugin]) throws {
         let config = try MirrorMakerConfig(ConnectWorker.settings(inFile: path))
         let flows = config.flows.filter { targets.isEmpty || targets.contains($0.target) }
-        try check(config, targets: targets, flows: flows)
+        try validateFlows(config, targets: targets, flows: flows)
         let workers = flows.map { flow in
             DedicatedWorker.Specification(
                 name: flow.description, restPath: [flow.source, flow.target],
@@ -28,24 +28,25 @@ public enum MirrorMaker {
         )
     }
 
-    private static func check(
+    private static func validateFlows(
         _ config: MirrorMakerConfig, targets: [String], flows: [MirrorMakerConfig.Flow]
     ) throws(ConnectError) {
         if let unknown = targets.first(where: { !config.clusters.contains($0) }) {
             throw ConnectError(
-                .config, "--clusters names '\(unknown)', which is not in the setting clusters.",
+                .config,
+                "--clusters names '\(unknown)', which the setting 'clusters' does not list.",
                 remedy: "Use one of: \(config.clusters.joined(separator: ", ")).")
         }
         guard !flows.isEmpty else {
             throw ConnectError(
                 .config, "There is no replication flow to run.",
-                remedy: "List two or more aliases in clusters, and set SOURCE->TARGET.enabled=true."
-            )
+                remedy:
+                    "List two or more aliases in 'clusters', and set SOURCE->TARGET.enabled=true.")
         }
         for alias in flows.flatMap({ [$0.source, $0.target] })
         where config.settings(ofCluster: alias)["bootstrap.servers"] == nil {
             throw ConnectError(
-                .config, "The cluster \(alias) has no address.",
+                .config, "The cluster \(alias) has no bootstrap servers.",
                 remedy: "Set \(alias).bootstrap.servers.")
         }
     }

@@ -32,14 +32,14 @@ struct MirrorMakerConfig {
         (ConnectorSetting.common + MirrorSetting.source + MirrorSetting.checkpoint
             + MirrorSetting.heartbeat).entries.map(\.name))
 
-    private static let topLevel = SettingScope(
-        names: connectorNames.union(SettingScope.workerNames.filter(isWorkerSetting))
+    private static let topLevel = MirrorSettingScope(
+        names: connectorNames.union(MirrorSettingScope.workerNames.filter(isWorkerSetting))
             .union([clustersKey.name, restKey.name, "security.protocol", "bootstrap.servers"]),
         prefixes: workerPrefixes.filter { !["task.", "worker."].contains($0) }
             + ["plugin.", "metric"],
         advice:
-            "A worker's or client's setting needs a prefix such as 'B.', and a flow's setting needs one such "
-            + "as 'A->B.', with aliases from clusters.")
+            "A worker's or client's setting needs a prefix such as 'B.', and a flow's setting needs a prefix "
+            + "such as 'A->B.'. A and B stand for aliases from the setting 'clusters'.")
 
     let clusters: [String]
     let hasInternalREST: Bool
@@ -52,12 +52,12 @@ struct MirrorMakerConfig {
         )
     }
 
-    private func flag(_ name: String) -> Bool? {
+    private func booleanSetting(_ name: String) -> Bool? {
         raw[name].map { $0.trimmedAsInJava.lowercased() == "true" }
     }
 
     private func isEnabled(_ flow: Flow) -> Bool {
-        flag("\(flow).enabled") ?? flag("enabled") ?? false
+        booleanSetting("\(flow).enabled") ?? booleanSetting("enabled") ?? false
     }
 
     private var allFlows: [Flow] {
@@ -66,11 +66,12 @@ struct MirrorMakerConfig {
         }
     }
 
-    /// The flows that need a worker. A disabled flow also needs one to write the heartbeats for the opposite flow.
+    /// The flows that need a worker. A disabled flow also needs a worker, to write the opposite flow's heartbeats.
     var flows: [Flow] {
         let heartbeats = MirrorSetting.emitHeartbeats.isEnabled.name
         return allFlows.filter {
-            flag("\($0).enabled") == true || flag("\($0).\(heartbeats)") ?? flag(heartbeats) ?? true
+            booleanSetting("\($0).enabled") == true
+                || booleanSetting("\($0).\(heartbeats)") ?? booleanSetting(heartbeats) ?? true
         }
     }
 
@@ -97,7 +98,7 @@ struct MirrorMakerConfig {
             "config.storage.topic": "mm2-configs.\(flow.source).internal",
             "key.converter": converter, "value.converter": converter, "header.converter": converter,
             // All settings come from the operator's file, so a connector may read a token from a file.
-            "connector.client.config.override.allowlist": ClusterSettings.tokenURLSetting,
+            "connector.client.config.override.allowlist": ClusterClientSettings.tokenURLSetting,
         ]
         settings.merge(self.settings(ofCluster: flow.target)) { $1 }
         settings.merge(raw.filter { Self.isWorkerSetting($0.key) }) { $1 }
@@ -142,8 +143,8 @@ struct MirrorMakerConfig {
     /// Messages about settings that are valid but probably not intended.
     var warnings: [String] {
         let scopes =
-            clusters.map { ($0 + ".", SettingScope.cluster) }
-            + allFlows.map { ("\($0).", SettingScope.flow) }
+            clusters.map { ($0 + ".", MirrorSettingScope.cluster) }
+            + allFlows.map { ("\($0).", MirrorSettingScope.flow) }
         var warnings = raw.keys.sorted().compactMap { name in
             let scope = scopes.filter { name.hasPrefix($0.0) }.max { $0.0.count < $1.0.count }
             return (scope?.1 ?? Self.topLevel).warning(for: name, prefix: scope?.0 ?? "")
@@ -165,11 +166,12 @@ struct MirrorMakerConfig {
 
     /// Returns the policy that hides the origin of an enabled flow's topics, or nil if the topic names show the origin.
     private func causeOfCycles(in flow: Flow) -> String? {
-        func value(_ name: String) -> String? { raw["\(flow).\(name)"] ?? raw[name] }
+        func flowSetting(_ name: String) -> String? { raw["\(flow).\(name)"] ?? raw[name] }
         guard isEnabled(flow) else { return nil }
-        if value(MirrorSetting.policy.name)?.contains("IdentityReplicationPolicy") == true {
+        if flowSetting(MirrorSetting.policy.name)?.contains("IdentityReplicationPolicy") == true {
             return "IdentityReplicationPolicy"
         }
-        return value(MirrorSetting.separator.name) == "" ? "A policy with an empty separator" : nil
+        return flowSetting(MirrorSetting.separator.name) == ""
+            ? "A policy with an empty separator" : nil
     }
 }

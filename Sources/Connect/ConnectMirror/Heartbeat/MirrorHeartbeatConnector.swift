@@ -25,15 +25,14 @@ final class MirrorHeartbeatConnector: SourceConnector {
     var supportsExactlyOnce: Bool { true }
 
     func validate() -> [ConfigProblem] {
-        ClusterSettings(flow: flow, side: .target).problems(
+        ClusterClientSettings(flow: flow, side: .target).configProblems(
             [.admin], worker: context.workerProperties)
     }
 
     func start() throws(ConnectError) {
         guard isEnabled else { return }
-        try MirrorCluster(.target, of: flow, context: context)
-            .ensureInternalTopic(
-                Self.topic, replicas: flow.config[MirrorSetting.heartbeatsReplicas])
+        try MirrorCluster(.target, of: flow, context: context).ensureInternalTopic(
+            Self.topic, replicas: flow.config[MirrorSetting.heartbeatsReplicas])
     }
 
     func taskConfigs(maxTasks: Int) -> [[String: String]] {
@@ -56,7 +55,7 @@ final class MirrorHeartbeatConnector: SourceConnector {
         private let flow: ReplicationFlow
         private let context: any SourceTaskContext
         private let partition: SourcePartition
-        private var timer: PeriodicWork
+        private var timer: PeriodicTimer
 
         init(_ flow: ReplicationFlow, _ context: any SourceTaskContext) {
             (self.flow, self.context) = (flow, context)
@@ -64,13 +63,13 @@ final class MirrorHeartbeatConnector: SourceConnector {
                 "sourceClusterAlias": .string(flow.sourceAlias),
                 "targetClusterAlias": .string(flow.targetAlias),
             ]
-            timer = PeriodicWork(
+            timer = PeriodicTimer(
                 "heartbeat", every: MirrorSetting.emitHeartbeats.interval(in: flow.config),
                 firstAt: context.uptime)
         }
 
         func poll() throws(ConnectError) -> [SourceRecord] {
-            let delay = PeriodicWork.delay(until: timer, now: context.uptime) ?? .seconds(1)
+            let delay = PeriodicTimer.delay(until: timer, now: context.uptime) ?? .seconds(1)
             try context.sleep(for: min(delay, .milliseconds(500)))
             var records: [SourceRecord] = []
             try timer.runIfDue(context) { () throws(ConnectError) in

@@ -31,13 +31,13 @@ enum MirrorSetting {
 
     static let packageName = "org.apache.kafka.connect.mirror."
 
-    private static func names(_ name: String, _ value: [String], _ documentation: String)
+    private static func patternListKey(_ name: String, _ value: [String], _ documentation: String)
         -> ConfigKey<NamePatternList>
     {
         ConfigKey.list(name, default: value, documentation).map(NamePatternList.init)
     }
 
-    private static func replicas(_ name: String, _ value: Int, of topics: String)
+    private static func replicationFactorKey(_ name: String, _ value: Int, of topics: String)
         -> ConfigKey<Int16>
     {
         ConfigKey.int(
@@ -48,7 +48,7 @@ enum MirrorSetting {
     }
 
     /// Returns a setting that selects one of Kafka's built-in classes. The first class in `classes` is the default.
-    private static func builtIn(
+    private static func builtInClassKey(
         _ name: String, _ classes: String..., in prefix: String = packageName, role: String
     ) -> ConfigKey<String> {
         ConfigKey.className(name, default: prefix + classes[0], role).map {
@@ -61,7 +61,7 @@ enum MirrorSetting {
         }
     }
 
-    private static func alias(_ name: String, default value: String?, _ documentation: String)
+    private static func aliasKey(_ name: String, default value: String?, _ documentation: String)
         -> ConfigKey<String>
     {
         ConfigKey.string(name, default: value, documentation)
@@ -70,14 +70,14 @@ enum MirrorSetting {
 
     static let isEnabled = ConfigKey.boolean(
         "enabled", default: true, "Whether the source and checkpoint connectors do any work.")
-    static let sourceAlias = alias(
+    static let sourceAlias = aliasKey(
         "source.cluster.alias", default: nil, "The name of the cluster that is mirrored.")
-    static let targetAlias = alias(
+    static let targetAlias = aliasKey(
         "target.cluster.alias", default: "target", "The name of the cluster that has the copies.")
     static let adminTimeout = ConfigKey.int(
         "admin.timeout.ms", default: 60_000, in: 1...Int(Int32.max),
         "The timeout of an admin operation.")
-    static let policy = builtIn(
+    static let policy = builtInClassKey(
         "replication.policy.class", "DefaultReplicationPolicy", "IdentityReplicationPolicy",
         role: "The rules that name mirrored topics.")
     static let separator = ConfigKey.string(
@@ -85,15 +85,16 @@ enum MirrorSetting {
     static let separatesInternalTopics = ConfigKey.boolean(
         "replication.policy.internal.topic.separator.enabled", default: true,
         "Whether the names of the offset-syncs and checkpoints topics use the separator (KIP-949).")
-    private static let adminClass = builtIn(
+    private static let adminClass = builtInClassKey(
         "forwarding.admin.class", "ForwardingAdmin", in: "org.apache.kafka.clients.admin.",
         role: "The admin client.")
 
-    static let topics = names("topics", [".*"], "The topics to mirror, as names or expressions.")
-    static let excludedTopics = names(
+    static let topics = patternListKey(
+        "topics", [".*"], "The topics to mirror, as names or expressions.")
+    static let excludedTopics = patternListKey(
         "topics.exclude", [#"mm2.*\.internal"#, #".*\.replica"#, "__.*"], "The topics to leave out."
     )
-    private static let topicFilterClass = builtIn(
+    private static let topicFilterClass = builtInClassKey(
         "topic.filter.class", "DefaultTopicFilter", role: "The filter for topics.")
     static let pollTimeout = ConfigKey.milliseconds(
         "consumer.poll.timeout.ms", default: 1_000, "How long a task waits for records.")
@@ -103,8 +104,9 @@ enum MirrorSetting {
     static let offsetSyncsLocation = ConfigKey<Side>.choice(
         "offset-syncs.topic.location", default: .source, "The cluster of the offset-syncs topic.")
 
-    static let replicationFactor = replicas("replication.factor", 2, of: "new mirrored topics")
-    static let offsetSyncsReplicas = replicas(
+    static let replicationFactor = replicationFactorKey(
+        "replication.factor", 2, of: "new mirrored topics")
+    static let offsetSyncsReplicas = replicationFactorKey(
         "offset-syncs.topic.replication.factor", 3, of: "the offset-syncs topic")
     static let offsetLagMax = ConfigKey.long(
         "offset.lag.max", default: 100, in: 0...Int.max,
@@ -112,7 +114,7 @@ enum MirrorSetting {
     static let mirrorsHeartbeats = ConfigKey.boolean(
         "heartbeats.replication.enabled", default: true,
         "Whether heartbeat topics are mirrored even if the topic filter rejects them.")
-    static let excludedConfigs = names(
+    static let excludedConfigs = patternListKey(
         "config.properties.exclude",
         [
             "follower.replication.throttled.replicas", "leader.replication.throttled.replicas",
@@ -122,7 +124,7 @@ enum MirrorSetting {
         ], "The topic settings that are not copied.")
     static let defaultsOrigin = ConfigKey<Side>.choice(
         "use.defaults.from", default: .target, "The cluster whose default topic settings apply.")
-    private static let configFilterClass = builtIn(
+    private static let configFilterClass = builtInClassKey(
         "config.property.filter.class", "DefaultConfigPropertyFilter",
         role: "The filter for topic settings.")
     static let refreshTopics = Schedule(
@@ -130,12 +132,12 @@ enum MirrorSetting {
     static let syncConfigs = Schedule("sync.topic.configs", seconds: 600, "copy topic settings")
     static let syncAcls = Schedule("sync.topic.acls", seconds: 600, "copy the ACLs of topics")
 
-    static let groups = names("groups", [".*"], "The groups whose offsets are translated.")
-    static let excludedGroups = names(
+    static let groups = patternListKey("groups", [".*"], "The groups whose offsets are translated.")
+    static let excludedGroups = patternListKey(
         "groups.exclude", ["console-consumer-.*", "connect-.*", "__.*"], "The groups to leave out.")
-    private static let groupFilterClass = builtIn(
+    private static let groupFilterClass = builtInClassKey(
         "group.filter.class", "DefaultGroupFilter", role: "The filter for groups.")
-    static let checkpointsReplicas = replicas(
+    static let checkpointsReplicas = replicationFactorKey(
         "checkpoints.topic.replication.factor", 3, of: "the checkpoints topic")
     static let refreshGroups = Schedule("refresh.groups", seconds: 600, "look for new groups")
     static let emitCheckpoints = Schedule("emit.checkpoints", seconds: 60, "write checkpoints")
@@ -143,7 +145,7 @@ enum MirrorSetting {
         "sync.group.offsets", isEnabled: false, seconds: 60,
         "commit translated offsets for groups that have no members in the target cluster")
 
-    static let heartbeatsReplicas = replicas(
+    static let heartbeatsReplicas = replicationFactorKey(
         "heartbeats.topic.replication.factor", 3, of: "the heartbeats topic")
     static let emitHeartbeats = Schedule("emit.heartbeats", seconds: 1, "write heartbeats")
 

@@ -16,8 +16,9 @@ struct NamePatternList: Sendable {
     func matches(_ name: String) throws(ConnectError) -> Bool {
         do { return try pattern?.matches(name) ?? false } catch {
             throw ConnectError(
-                .config, "A filter cannot be applied to the name '\(name)': \(error)",
-                remedy: "Simplify its regular expressions.")
+                .config,
+                "An include or exclude pattern cannot be applied to the name '\(name)': \(error)",
+                remedy: "Simplify the regular expressions in the include and exclude lists.")
         }
     }
 }

@@ -11,7 +11,7 @@ struct ReplicationPolicy: Sendable {
 
     /// Returns the name that a topic of the cluster `source` has in the target cluster.
     func remoteTopic(_ topic: String, from source: String) -> String {
-        hasPrefixes(topic) ? source + separator + topic : topic
+        usesAliasPrefixes(topic) ? source + separator + topic : topic
     }
 
     func offsetSyncsTopic(peer alias: String) -> String {
@@ -30,24 +30,26 @@ struct ReplicationPolicy: Sendable {
     }
 
     /// Returns true for `heartbeats` and its mirrored copies.
-    func isHeartbeats(_ topic: String) -> Bool { route(of: topic).original == Self.heartbeatsTopic }
+    func isHeartbeats(_ topic: String) -> Bool {
+        splitAliases(of: topic).original == Self.heartbeatsTopic
+    }
 
     /// Returns true if the topic's records came from the cluster `alias`, so that mirroring them there forms a cycle.
     func wasMirrored(from alias: String, _ topic: String) -> Bool {
-        let aliases = route(of: topic).aliases
+        let aliases = splitAliases(of: topic).aliases
         guard !aliases.isEmpty else { return false }
         // An alias may contain the separator, and then spans several parts of the name.
         let parts = alias.split(separator: separator, omittingEmptySubsequences: false)
         return aliases.indices.contains { aliases[$0...].starts(with: parts) }
     }
 
-    private func hasPrefixes(_ topic: String) -> Bool {
+    private func usesAliasPrefixes(_ topic: String) -> Bool {
         !keepsNames || topic.hasSuffix(Self.heartbeatsTopic)
     }
 
     /// Splits a name such as `B.A.orders` into the aliases of the upstream clusters and the original name.
-    private func route(of topic: String) -> (aliases: [Substring], original: Substring) {
-        guard hasPrefixes(topic), !separator.isEmpty else { return ([], topic[...]) }
+    private func splitAliases(of topic: String) -> (aliases: [Substring], original: Substring) {
+        guard usesAliasPrefixes(topic), !separator.isEmpty else { return ([], topic[...]) }
         var parts = topic.split(separator: separator, omittingEmptySubsequences: false)
         // Trailing separators belong to the original name.
         while parts.last?.isEmpty == true { parts.removeLast() }

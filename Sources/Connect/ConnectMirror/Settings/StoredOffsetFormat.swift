@@ -13,18 +13,19 @@ struct StoredOffsetFormat {
         for case (let partition, let offset?) in changes {
             if let missing = textKeys.first(where: { partition[$0]?.string == nil }) {
                 throw ConnectError(
-                    .config, "The source partition \(partition) must have the string '\(missing)'.")
+                    .config,
+                    "The source partition \(partition) must have a string named '\(missing)'.")
             }
             guard !hasPartitionNumber || partition["partition"]?.integer ?? -1 >= 0 else {
                 throw ConnectError(
                     .config,
-                    "The source partition \(partition) must have the non-negative integer 'partition'."
+                    "The source partition \(partition) must have a non-negative integer named 'partition'."
                 )
             }
             guard let number = offset["offset"]?.integer, offsets.contains(number) else {
                 throw ConnectError(
                     .config,
-                    "The offset \(offset) must have the integer 'offset', from \(offsets.lowerBound) "
+                    "The source offset \(offset) must have the integer 'offset', from \(offsets.lowerBound) "
                         + "to \(offsets.upperBound).")
             }
         }

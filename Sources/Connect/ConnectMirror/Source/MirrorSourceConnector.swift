@@ -16,17 +16,17 @@ final class MirrorSourceConnector: SourceConnector {
     /// The delay before the first periodic work, which lets the tasks start first.
     private static let firstSyncDelay = Duration.seconds(1)
 
-    private struct Work {
+    private struct TopicSyncTimers {
         let topics: TopicSynchronizer
-        var refresh: PeriodicWork
-        var configs: PeriodicWork
-        var acls: PeriodicWork
+        var refresh: PeriodicTimer
+        var configs: PeriodicTimer
+        var acls: PeriodicTimer
     }
 
     private let flow: ReplicationFlow
     private let context: any ConnectorContext
     /// The periodic work. The value is nil before the connector starts, and if the connector is disabled.
-    private var work: Work?
+    private var work: TopicSyncTimers?
 
     init(config: Config, context: any ConnectorContext) {
         (flow, self.context) = (ReplicationFlow(config), context)
@@ -34,14 +34,14 @@ final class MirrorSourceConnector: SourceConnector {
 
     /// Exactly-once delivery needs `read_committed`. Otherwise, aborted records would be committed in the target.
     var supportsExactlyOnce: Bool {
-        ClusterSettings(flow: flow, side: .source).values(.consumer)["isolation.level"]
-            == "read_committed"
+        ClusterClientSettings(flow: flow, side: .source).mergedSettings(.consumer)[
+            "isolation.level"] == "read_committed"
     }
 
     func validate() -> [ConfigProblem] {
         let worker = context.workerProperties
         var problems = MirrorSetting.Side.allCases.flatMap { side in
-            ClusterSettings(flow: flow, side: side).problems(
+            ClusterClientSettings(flow: flow, side: side).configProblems(
                 [.admin] + (side == .source ? [.consumer] : [])
                     + (side == flow.offsetSyncsSide ? [.producer] : []), worker: worker)
         }
@@ -64,15 +64,15 @@ final class MirrorSourceConnector: SourceConnector {
         let topics = try TopicSynchronizer(flow, context: context)
         let isComplete = try topics.refreshTopics()
         let (now, interval) = (context.uptime, MirrorSetting.refreshTopics.interval(in: config))
-        work = Work(
+        work = TopicSyncTimers(
             topics: topics,
-            refresh: PeriodicWork(
+            refresh: PeriodicTimer(
                 "topicRefresh", every: interval,
                 firstAt: now + (isComplete ? interval ?? .zero : Self.firstSyncDelay)),
-            configs: PeriodicWork(
+            configs: PeriodicTimer(
                 "topicConfigSync", every: MirrorSetting.syncConfigs.interval(in: config),
                 firstAt: now + Self.firstSyncDelay),
-            acls: PeriodicWork(
+            acls: PeriodicTimer(
                 "topicAclSync", every: MirrorSetting.syncAcls.interval(in: config),
                 firstAt: now + Self.firstSyncDelay))
     }
@@ -88,7 +88,8 @@ final class MirrorSourceConnector: SourceConnector {
         }
         try work.configs.runIfDue(context, topics.syncConfigs)
         try work.acls.runIfDue(context, topics.syncAcls)
-        return PeriodicWork.delay(until: work.refresh, work.configs, work.acls, now: context.uptime)
+        return PeriodicTimer.delay(
+            until: work.refresh, work.configs, work.acls, now: context.uptime)
     }
 
     func taskConfigs(maxTasks: Int) -> [[String: String]] {
@@ -114,7 +115,9 @@ final class MirrorSourceConnector: SourceConnector {
         for text in config.properties[assignmentSetting]?.split(separator: ",") ?? [] {
             guard let dash = text.lastIndex(of: "-"), let number = Int32(text[dash...].dropFirst())
             else {
-                throw ConnectError(.config, "'\(text)' in \(assignmentSetting) is not a partition.")
+                throw ConnectError(
+                    .config,
+                    "'\(text)' in \(assignmentSetting) does not have the form TOPIC-PARTITION.")
             }
             partitions.append(TopicPartition(Identifier(String(text[..<dash])), number))
         }

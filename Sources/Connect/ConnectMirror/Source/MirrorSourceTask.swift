@@ -49,7 +49,7 @@ final class MirrorSourceTask: SourceTask {
 
     private var (nextSync, nextMetrics) = (Duration.zero, Duration.zero)
     private var lastContact: Duration
-    private var partitionErrors: PartitionErrors
+    private var partitionErrors: SourcePartitionErrors
 
     init(_ flow: ReplicationFlow, partitions: [TopicPartition], context: any SourceTaskContext)
         throws(ConnectError)
@@ -62,7 +62,7 @@ final class MirrorSourceTask: SourceTask {
 
         idleTime = min(Self.idleTimeMax, .milliseconds(flow.config[MirrorSetting.adminTimeout]))
         lastContact = context.uptime
-        partitionErrors = PartitionErrors(cluster: flow.sourceAlias, context: context)
+        partitionErrors = SourcePartitionErrors(cluster: flow.sourceAlias, context: context)
         let stored = try context.offsets(for: states.map(\.key))
 
         syncs =
@@ -70,16 +70,18 @@ final class MirrorSourceTask: SourceTask {
             ? try OffsetSyncWriter(flow, context: context) : nil
         source = try MirrorCluster(.source, of: flow, context: context)
         let isStrict =
-            try ClusterSettings(flow: flow, side: .source).consumer().offsetReset == .none
+            try ClusterClientSettings(flow: flow, side: .source).consumerConfiguration().offsetReset
+            == .none
         consumer = try source.makeConsumer("replication-consumer")
         // With auto.offset.reset=none, a partition that has never been mirrored still needs a start.
         let start: StartPosition = isStrict ? .reset(.earliest) : .current
-        consumer.assign(states.map { ($0.upstream, Self.position(after: stored[$0.key]) ?? start) })
+        consumer.assign(
+            states.map { ($0.upstream, Self.startPosition(after: stored[$0.key]) ?? start) })
     }
 
     /// Returns the position after the last mirrored record, or nil if no valid offset is stored. An offset that Kafka's
     /// connector stored has no topic ID.
-    private static func position(after stored: SourceOffset?) -> StartPosition? {
+    private static func startPosition(after stored: SourceOffset?) -> StartPosition? {
         guard let last = stored?["offset"]?.integer, (0..<Int64.max).contains(last) else {
             return nil
         }
@@ -90,7 +92,7 @@ final class MirrorSourceTask: SourceTask {
     func poll() throws(ConnectError) -> [SourceRecord] {
         try keepAlive()
         partitionErrors.expire()
-        let chunks = try consumer.chunks(from: source, for: pollTimeout, context) {
+        let chunks = try consumer.pollChunks(from: source, for: pollTimeout, context) {
             partitionErrors.record($0)
         }
         if chunks.isEmpty { try checkSourceIfIdle() } else { lastContact = context.uptime }
@@ -100,7 +102,7 @@ final class MirrorSourceTask: SourceTask {
             state.topicID = chunk.topicID == .zero ? nil : chunk.topicID.description
             let now = context.currentTimeMillis
             try chunk.readRecords(from: source) { record in
-                records.append(Self.convert(record, state))
+                records.append(Self.makeSourceRecord(record, state))
                 state.bytes &+= Int64(record.value?.count ?? 0)
                 state.recordAge = now &- record.timestamp.rawValue
             }
@@ -126,15 +128,18 @@ final class MirrorSourceTask: SourceTask {
         lastContact = context.uptime
     }
 
-    private static func convert(_ record: ConsumerRecord, _ state: PartitionState) -> SourceRecord {
-        func value(_ bytes: SharedBytes?) -> SchemaAndValue {
+    private static func makeSourceRecord(_ record: ConsumerRecord, _ state: PartitionState)
+        -> SourceRecord
+    {
+        func bytesValue(_ bytes: SharedBytes?) -> SchemaAndValue {
             SchemaAndValue(.optionalBytes, bytes.map { .bytes($0.array) } ?? .null)
         }
         let copy = ConnectRecord(
-            topic: state.remoteTopic, partition: state.upstream.partition, key: value(record.key),
-            value: value(record.value), timestamp: record.timestamp.rawValue,
+            topic: state.remoteTopic, partition: state.upstream.partition,
+            key: bytesValue(record.key),
+            value: bytesValue(record.value), timestamp: record.timestamp.rawValue,
             headers: record.headers.map {
-                Header(String(decoding: $0.key.array, as: UTF8.self), value($0.value))
+                Header(String(decoding: $0.key.array, as: UTF8.self), bytesValue($0.value))
             })
         let position = Value.int64(record.offset.rawValue)
         let offset: SourceOffset =
@@ -158,19 +163,19 @@ final class MirrorSourceTask: SourceTask {
         syncs.add(OffsetSync(state.upstream, upstream: upstream, downstream: downstream))
     }
 
-    func commit(_ offsets: [SourcePartition: SourceOffset]) { syncLastRecords() }
+    func commit(_ offsets: [SourcePartition: SourceOffset]) { syncLastRecordOffsets() }
 
     func keepAlive() throws(ConnectError) {
         let now = context.uptime
-        if now >= nextSync { syncLastRecords() }
+        if now >= nextSync { syncLastRecordOffsets() }
         syncs?.send()
         guard now >= nextMetrics else { return }
         nextMetrics = now + Self.metricsInterval
-        try context.workerServices().publish(metrics())
+        try context.workerServices().publish(partitionMetrics())
     }
 
     /// Writes an offset sync for each partition's last record, so that the offsets of caught-up groups are exact.
-    private func syncLastRecords() {
+    private func syncLastRecordOffsets() {
         nextSync = context.uptime + Self.syncInterval
         for state in byPartition.values {
             guard let last = state.selector.unsynced else { continue }
@@ -181,13 +186,13 @@ final class MirrorSourceTask: SourceTask {
     }
 
     func stop() {
-        syncLastRecords()
+        syncLastRecordOffsets()
         // The first call sends the pending syncs, and the second call waits for their acknowledgement.
         for _ in 0..<2 { syncs?.send(waiting: .milliseconds(500)) }
         consumer.close(within: .zero)
     }
 
-    private func metrics() -> [PluginMetric] {
+    private func partitionMetrics() -> [PluginMetric] {
         byPartition.values.flatMap { state in
             let labels = flow.metricLabels(
                 topic: state.remoteTopic, partition: state.upstream.partition)

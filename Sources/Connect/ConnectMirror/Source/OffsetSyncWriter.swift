@@ -60,7 +60,7 @@ final class OffsetSyncWriter {
 
     /// Waits up to `timeout` for the acknowledgement of the syncs in flight, and then sends the pending syncs.
     func send(waiting timeout: Duration = .zero) {
-        defer { if pending.count > Self.pendingMax { keepOnlyLatest() } }
+        defer { if pending.count > Self.pendingMax { keepOnlyLatestSyncs() } }
         guard context.uptime >= retryAt, !(pending.isEmpty && inFlight.isEmpty) else { return }
         do {
             let producer = try producer ?? cluster.makeProducer("offset-syncs-producer")
@@ -81,12 +81,12 @@ final class OffsetSyncWriter {
             // Only the latest syncs are retried, because repeating older syncs would look like a rewind of the
             // partition.
             pending = exchange(&inFlight, with: []) + pending
-            keepOnlyLatest()
+            keepOnlyLatestSyncs()
             retryAt = context.uptime + Self.retryBackoff
         }
     }
 
-    private func keepOnlyLatest() {
+    private func keepOnlyLatestSyncs() {
         var seen: Set<TopicPartition> = []
         pending = pending.reversed().filter { seen.insert($0.partition).inserted }
     }

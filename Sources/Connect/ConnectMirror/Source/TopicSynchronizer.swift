@@ -32,7 +32,7 @@ final class TopicSynchronizer {
         copiesDefaults = flow.config[MirrorSetting.defaultsOrigin] == .source
     }
 
-    private func isSelected(_ topic: Identifier) throws(ConnectError) -> Bool {
+    private func shouldMirror(_ topic: Identifier) throws(ConnectError) -> Bool {
         let (policy, name) = (flow.policy, topic.text)
         guard !policy.isInternal(name), !policy.wasMirrored(from: flow.targetAlias, name) else {
             return false
@@ -40,7 +40,9 @@ final class TopicSynchronizer {
         return mirrorsHeartbeats && policy.isHeartbeats(name) ? true : try filter.accepts(name)
     }
 
-    private func warn(_ event: String, _ topic: Identifier, _ cause: any Error, remedy: String) {
+    private func warnAboutTopic(
+        _ event: String, _ topic: Identifier, _ cause: any Error, remedy: String
+    ) {
         log.warn(event, ["topic": topic, "cause": "\(cause)", "remedy": remedy])
     }
 
@@ -49,7 +51,7 @@ final class TopicSynchronizer {
     /// Updates `mirrored`, after creating the topics and partitions that the target cluster lacks.
     func refreshTopics() throws(ConnectError) -> Bool {
         var wanted: [Identifier: Int] = [:]
-        for (topic, count) in try source.partitionCounts() where try isSelected(topic) {
+        for (topic, count) in try source.partitionCounts() where try shouldMirror(topic) {
             wanted[topic] = count
         }
         let existing = try target.partitionCounts()
@@ -66,7 +68,7 @@ final class TopicSynchronizer {
             switch result {
             case .success: ready[topic.key] = topic.value
             case .failure(let error):
-                warn(
+                warnAboutTopic(
                     "partitionsNotAdded", flow.remoteTopic(topic.key), error,
                     remedy: "The new partitions are not mirrored until the target topic has them.")
             }
@@ -82,7 +84,7 @@ final class TopicSynchronizer {
     private func createTopics(_ counts: [Identifier: Int]) throws(ConnectError) -> [Identifier: Int]
     {
         var topics: [(source: Identifier, copy: NewTopic)] = []
-        for (topic, entries) in try configs(of: Array(counts.keys), in: source) {
+        for (topic, entries) in try describeConfigs(of: Array(counts.keys), in: source) {
             let copy = NewTopic(
                 name: flow.remoteTopic(topic), partitionCount: counts[topic].map { Int32($0) },
                 replicationFactor: flow.config[MirrorSetting.replicationFactor],
@@ -100,9 +102,10 @@ final class TopicSynchronizer {
             case .failure(ClientError.rejected(.topicAlreadyExists, _)):
                 created[topic.source] = mirrored[topic.source]
             case .failure(let error):
-                warn(
+                warnAboutTopic(
                     "topicNotCreated", topic.copy.name, error,
-                    remedy: "The topic is not mirrored until it exists. Check replication.factor, "
+                    remedy:
+                        "Mirroring starts when the target topic exists. Check replication.factor, "
                         + "config.properties.exclude and the target cluster's ACLs.")
             }
         }
@@ -112,8 +115,8 @@ final class TopicSynchronizer {
     // MARK: Settings
 
     /// Returns the settings of each topic, omitting the topics that the cluster does not describe.
-    private func configs(of topics: [Identifier], in cluster: MirrorCluster) throws(ConnectError)
-        -> [Identifier: [Entry]]
+    private func describeConfigs(of topics: [Identifier], in cluster: MirrorCluster)
+        throws(ConnectError) -> [Identifier: [Entry]]
     {
         let results = try cluster.performEach("describe topic settings", for: topics) {
             try await $0.describeConfigs([ConfigResource(.topic, $1)]).flatMap(\.entries)
@@ -121,7 +124,7 @@ final class TopicSynchronizer {
         var found: [Identifier: [Entry]] = [:]
         for (topic, result) in results {
             do { found[topic] = try result.get() } catch {
-                warn(
+                warnAboutTopic(
                     "topicConfigsNotRead", topic, error,
                     remedy: "Allow DescribeConfigs on the topic in cluster \(cluster.alias).")
             }
@@ -143,8 +146,8 @@ final class TopicSynchronizer {
 
     /// Updates each target topic whose settings differ from the settings of its source topic.
     func syncConfigs() throws(ConnectError) -> Bool {
-        let originals = try configs(of: Array(mirrored.keys), in: source)
-        let copies = try configs(of: originals.keys.map(flow.remoteTopic), in: target)
+        let originals = try describeConfigs(of: Array(mirrored.keys), in: source)
+        let copies = try describeConfigs(of: originals.keys.map(flow.remoteTopic), in: target)
         var updates: [(topic: Identifier, changes: [ConfigChange])] = []
         for (topic, entries) in originals {
             guard let current = copies[flow.remoteTopic(topic)] else { continue }
@@ -162,7 +165,7 @@ final class TopicSynchronizer {
         var isComplete = copies.count == mirrored.count
         for case (let update, .failure(let error)) in results {
             isComplete = false
-            warn(
+            warnAboutTopic(
                 "topicConfigsNotCopied", update.topic, error,
                 remedy: "Check config.properties.exclude and the target cluster's ACLs.")
         }
@@ -174,9 +177,9 @@ final class TopicSynchronizer {
     /// Copies the literal ACLs of the selected topics. Only MirrorMaker may write to a target topic, so an ACL that
     /// allows WRITE is omitted, and an ACL that allows ALL is reduced to READ. As in Kafka, ACLs are never deleted.
     func syncAcls() throws(ConnectError) -> Bool {
-        guard let originals = try acls(in: source) else { return true }
+        guard let originals = try literalTopicAcls(in: source) else { return true }
         var copies: Set<AclBinding> = []
-        for acl in originals where try isSelected(acl.name) {
+        for acl in originals where try shouldMirror(acl.name) {
             let allowed = acl.permission == .allow ? acl.operation : nil
             guard allowed != .write else { continue }
             copies.insert(
@@ -185,7 +188,7 @@ final class TopicSynchronizer {
                     allowed == .all ? .read : acl.operation, on: .topic, flow.remoteTopic(acl.name))
             )
         }
-        guard !copies.isEmpty, let existing = try acls(in: target) else { return true }
+        guard !copies.isEmpty, let existing = try literalTopicAcls(in: target) else { return true }
         // DENY ACLs are created first, so that an interrupted sync never allows more than the source cluster does.
         let missing = copies.subtracting(existing).sorted {
             $0.permission == .deny && $1.permission != .deny
@@ -198,7 +201,7 @@ final class TopicSynchronizer {
     }
 
     /// Returns the literal topic ACLs of a cluster, or nil if it has no authorizer.
-    private func acls(in cluster: MirrorCluster) throws(ConnectError) -> [AclBinding]? {
+    private func literalTopicAcls(in cluster: MirrorCluster) throws(ConnectError) -> [AclBinding]? {
         let found: [AclBinding]? = try cluster.perform("list the ACLs") { admin in
             do {
                 return try await admin.describeAcls(

@@ -4,7 +4,7 @@ internal import Model
 internal import Platform
 internal import Ports
 
-/// A result that one thread waits for and another one provides. Only the first result counts.
+/// A result that one thread provides while another thread waits. Every result after the first is ignored.
 final class Promise<Value: Sendable>: Sendable {
     private let state = ConditionMonitor<(value: Value?, isCancelled: Bool)>((nil, false))
 
@@ -34,9 +34,7 @@ final class Promise<Value: Sendable>: Sendable {
     /// - Parameter operation: The words that complete "The worker could not".
     func value(
         _ operation: String, within timeout: Duration = .seconds(90), _ interruption: Interruption?
-    )
-        throws(ConnectError) -> Value
-    {
+    ) throws(ConnectError) -> Value {
         if let value = wait(for: timeout, interruption) { return value }
         try interruption?.check()
         throw ConnectError(
@@ -47,9 +45,7 @@ final class Promise<Value: Sendable>: Sendable {
     /// Like `value`, for an operation whose result is an optional error.
     func check<Failure: Error>(
         _ operation: String, within timeout: Duration = .seconds(90), _ interruption: Interruption?
-    )
-        throws(ConnectError) where Value == Failure?
-    {
+    ) throws(ConnectError) where Value == Failure? {
         if let error = try value(operation, within: timeout, interruption) {
             throw .failed(operation, error)
         }

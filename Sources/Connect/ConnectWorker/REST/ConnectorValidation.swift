@@ -19,8 +19,8 @@ struct ConnectorValidation {
         (self.worker, self.raw, values) = (worker, raw, raw)
         plugin = try worker.plugin(for: raw)
         let secrets = resolveVariables()
-        let common = check(ConnectorSetting.definition(for: plugin))
-        _ = check(plugin.descriptor.config)
+        let common = checkSettings(ConnectorSetting.definition(for: plugin))
+        _ = checkSettings(plugin.descriptor.config)
         checkConverters()
         if let common {
             checkTransforms(common)
@@ -54,7 +54,7 @@ struct ConnectorValidation {
 
     /// Validates the settings under `prefix` against `definition`, and adds them to the result. Returns the parsed
     /// settings, or nil if any setting is invalid.
-    private mutating func check(
+    private mutating func checkSettings(
         _ definition: ConfigDefinition, prefix: String = "", group: String? = nil
     ) -> Config? {
         for var entry in definition.entries
@@ -126,14 +126,15 @@ struct ConnectorValidation {
         let condition: ConfigDefinition = [
             ConfigKey.string(
                 "predicate", "The alias of the predicate that selects the records to transform."
-            )
-            .require("The value must be listed in predicates.") { predicates.contains($0) }
-            .optional(),
+            ).require("The value must be listed in predicates.") { predicates.contains($0) }
+                .optional(),
             ConfigKey.boolean("negate", default: false, "Whether the predicate is negated."),
         ]
         let (prefix, isTransform) = ("\(list).\(alias).", list == "transforms")
         let group = "\(isTransform ? "Transforms" : "Predicates"): \(alias)"
-        guard let own = check([type] + (isTransform ? condition : []), prefix: prefix, group: group)
+        guard
+            let own = checkSettings(
+                [type] + (isTransform ? condition : []), prefix: prefix, group: group)
         else { return }
         if isTransform, own.properties["negate"] != nil, own.properties["predicate"] == nil {
             problems.append(
@@ -144,7 +145,8 @@ struct ConnectorValidation {
             let plugins = $0.worker.plugins
             let plugin = try plugins.plugin(
                 named: own[type], kinds: [isTransform ? .transformation : .predicate])
-            guard $0.check(plugin.descriptor.config, prefix: prefix, group: group) != nil else {
+            guard $0.checkSettings(plugin.descriptor.config, prefix: prefix, group: group) != nil
+            else {
                 return
             }
             if isTransform {
@@ -196,7 +198,8 @@ struct ConnectorValidation {
             worker.config.properties[$0.name]?.trimmedAsInJava
         }
         if let topic = config[ConnectorSetting.offsetsTopic], reserved.contains(topic) {
-            let message = "The topic \(topic) holds the workers' configurations or statuses."
+            let message =
+                "The topic \(topic) is the workers' config or status topic. Use another topic for offsets."
             problems.append(ConfigProblem(ConnectorSetting.offsetsTopic.name, message))
         }
         if config[ConnectorSetting.exactlyOnce] == .required, !worker.isExactlyOnce {
@@ -241,7 +244,7 @@ struct ConnectorValidation {
             !source.canDefineTransactionBoundaries
         {
             let message =
-                "The connector cannot define transaction boundaries. Use poll or interval."
+                "The connector cannot define transaction boundaries. Set transaction.boundary to poll or interval."
             problems.append(ConfigProblem(ConnectorSetting.boundary.name, message))
         }
     }
@@ -284,11 +287,10 @@ extension Setting {
     var json: JSONValue {
         JSONValue(fields: [
             "name": .string(name), "type": .string(kind.name.uppercased()),
-            "required": .bool(isRequired),
-            "default_value": .nullable(defaultText), "importance": .string(importance.rawValue),
-            "documentation": .string(documentation), "group": .nullable(group),
-            "width": .string("NONE"),
-            "display_name": .string(name), "dependents": .array([]), "order": .integer(-1),
+            "required": .bool(isRequired), "default_value": .nullable(defaultText),
+            "importance": .string(importance.rawValue), "documentation": .string(documentation),
+            "group": .nullable(group), "width": .string("NONE"), "display_name": .string(name),
+            "dependents": .array([]), "order": .integer(-1),
         ])
     }
 }

@@ -7,7 +7,7 @@ internal import TextFormats
 /// The endpoints that create, change and delete connectors.
 extension RESTAPI {
     func createConnector(_ call: Call) throws -> HTTPResponse {
-        try createConnector(try call.body())
+        try createConnector(try call.jsonBody())
     }
 
     /// Creates a connector from `{name, config, initial_state}`.
@@ -24,8 +24,8 @@ extension RESTAPI {
         }
         let conflict = RequestError(409, "Connector \(name) already exists")
         guard try leaderSnapshot().config.connectors[name] == nil else { throw conflict }
-        try validate(settings)
-        try change { config throws(RequestError) in
+        try requireValidSettings(settings)
+        try changeConfig { config throws(RequestError) in
             guard config.connectors[name] == nil else { throw conflict }
             let needsState = config.targetState(of: name) != state
             return (needsState ? [.targetState(name, state)] : []) + [.connector(name, settings)]
@@ -35,11 +35,11 @@ extension RESTAPI {
 
     func putConfig(_ call: Call) throws -> HTTPResponse {
         let (name, settings) = (
-            call.name, try Self.addingName(call.name, call.body().requireSettings())
+            call.name, try Self.addingName(call.name, call.jsonBody().requireSettings())
         )
         let isNew = try leaderSnapshot().config.connectors[name] == nil
-        try validate(settings)
-        try change { config throws(RequestError) in
+        try requireValidSettings(settings)
+        try changeConfig { config throws(RequestError) in
             guard
                 config.connectors.keys.allSatisfy({ $0 != name || $0.utf8.elementsEqual(name.utf8) }
                 )
@@ -53,17 +53,17 @@ extension RESTAPI {
         return try responseForStoredConnector(name, isNew: isNew)
     }
 
-    /// Changes some settings. A JSON null removes a setting (KIP-477).
+    /// Changes the connector settings that the request lists. A JSON null removes a setting (KIP-477).
     func patchConfig(_ call: Call) throws -> HTTPResponse {
-        let (name, patch) = (call.name, try call.body())
+        let (name, patch) = (call.name, try call.jsonBody())
         let changes = try patch.requireSettings()
-        let current = try leaderSnapshot().config.existing(name)
+        let current = try leaderSnapshot().config.requireConnector(name)
         let kept = current.settings.filter { patch[$0.key] != .null }
         let merged = try JSONValue(settings: kept.merging(changes) { $1 }).requireSettings()
         let settings = try Self.addingName(name, merged)
-        try validate(settings)
-        try change { config throws(RequestError) in
-            guard try config.existing(name).version == current.version else {
+        try requireValidSettings(settings)
+        try changeConfig { config throws(RequestError) in
+            guard try config.requireConnector(name).version == current.version else {
                 throw RequestError(
                     409, "Connector \(name) was changed by another request. Retry the request.")
             }
@@ -73,16 +73,16 @@ extension RESTAPI {
     }
 
     func deleteConnector(_ call: Call) throws -> HTTPResponse {
-        try change { [name = call.name] config throws(RequestError) in
-            _ = try config.existing(name)
+        try changeConfig { [name = call.name] config throws(RequestError) in
+            _ = try config.requireConnector(name)
             return [.connector(name, nil), .targetState(name, nil)]
         }
         return HTTPResponse(status: 204)
     }
 
     func setTargetState(_ state: TargetState, _ call: Call) throws -> HTTPResponse {
-        try change { [name = call.name] config throws(RequestError) in
-            _ = try config.existing(name)
+        try changeConfig { [name = call.name] config throws(RequestError) in
+            _ = try config.requireConnector(name)
             return [.targetState(name, state)]
                 + (state == .stopped ? ConfigRecord.tasks(of: name, []) : [])
         }
@@ -92,11 +92,11 @@ extension RESTAPI {
     /// Restarts a connector and, on request, its tasks (KIP-745).
     func restartConnector(_ call: Call) throws -> HTTPResponse {
         let (name, includesTasks, onlyFailed) = (
-            call.name, call.flag("includeTasks"), call.flag("onlyFailed")
+            call.name, call.queryFlag("includeTasks"), call.queryFlag("onlyFailed")
         )
         let before = try leaderSnapshot()
-        try change { config throws(RequestError) in
-            _ = try config.existing(name)
+        try changeConfig { config throws(RequestError) in
+            _ = try config.requireConnector(name)
             return [.restart(name, includesTasks: includesTasks, onlyFailed: onlyFailed)]
         }
         guard includesTasks || onlyFailed else { return HTTPResponse(status: 204) }
@@ -104,16 +104,17 @@ extension RESTAPI {
             (includesTasks || !$0.isTask)
                 && (!onlyFailed || before.statuses.jobs[$0]?.state == .failed)
         }
-        return .json(try status(name, in: before, restarting: Set(restarting)), status: 202)
+        return .json(
+            try connectorStatus(name, in: before, restarting: Set(restarting)), status: 202)
     }
 
     /// Restarts a task. If another worker runs the task, the request is forwarded to that worker.
     func restartTask(_ call: Call) throws -> HTTPResponse {
-        let (job, current) = try task(call)
+        let (job, current) = try requestedTask(call)
         let owner = current.statuses.jobs[job].map { status in
             "\(worker.cluster?.membership.url.prefix { $0 != ":" } ?? "http")://\(status.workerID)/"
         }
-        try perform { herder, done in
+        try performOnHerder { herder, done in
             let message = "Task \(job) is not assigned to a worker at the moment. Retry later."
             done(herder.restartLocally(job) ? nil : RequestError(409, message, forwardURL: owner))
         }
@@ -130,7 +131,7 @@ extension RESTAPI {
         return settings.merging(["name": name]) { $1 }
     }
 
-    private func validate(_ settings: JobSettings) throws {
+    private func requireValidSettings(_ settings: JobSettings) throws {
         let problems = try ConnectorValidation(
             settings, worker: worker, interruption: makeTimeoutInterruption()
         ).problems
@@ -147,7 +148,8 @@ extension RESTAPI {
     }
 
     private func responseForStoredConnector(_ name: String, isNew: Bool) throws -> HTTPResponse {
-        var response = HTTPResponse.json(try info(name, in: snapshot()), status: isNew ? 201 : 200)
+        var response = HTTPResponse.json(
+            try connectorInfo(name, in: snapshot()), status: isNew ? 201 : 200)
         if isNew {
             response.headers.append(
                 HTTPHeaderField("Location", "/connectors/" + PercentEncoding.encode(name)))

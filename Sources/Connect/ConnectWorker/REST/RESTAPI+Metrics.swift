@@ -8,26 +8,26 @@ internal import TextFormats
 
 /// The metrics of a worker and its tasks, under the Prometheus form of Kafka's JMX names (KIP-196).
 extension RESTAPI {
-    func metrics() throws -> HTTPResponse {
+    func metricsPage() throws -> HTTPResponse {
         let (current, now) = (try snapshot(), SystemClock.monotonic())
         let (jobs, recorded) = (current.assignedJobs.sorted(), worker.metrics.snapshot)
         let tasks = jobs.filter(\.isTask).map { ($0, recorded[$0] ?? WorkerMetrics.TaskMetrics()) }
         var page = PrometheusWriter(prefix: "kafka_connect_")
-        page.addWorker(jobs, startups: worker.metrics.startupCounts)
-        page.addRebalances(current, now: now)
-        page.addStates(jobs, current)
+        page.addWorkerMetrics(jobs, startups: worker.metrics.startupCounts)
+        page.addRebalanceMetrics(current, now: now)
+        page.addStatusMetrics(jobs, current)
         page.begin("connector_metrics_info", .gauge, "1 for each connector on this worker.")
         for job in jobs where !job.isTask {
             guard let connector = current.config.connectors[job.connector] else { continue }
             let labels = [
                 ("connector_class", connector.settings["connector.class"] ?? ""),
-                ("connector_type", type(of: connector)),
+                ("connector_type", connectorType(of: connector)),
                 ("connector_version", current.statuses.jobs[job]?.version ?? ""),
             ]
             page.add(1, labels: job.metricLabels + labels)
         }
-        page.addCounters(tasks, now: now)
-        page.addStatistics(tasks, now: now)
+        page.addTaskCounters(tasks, now: now)
+        page.addTaskStatistics(tasks, now: now)
         for (family, samples) in worker.pluginMetrics.families {
             page.begin(family.name, family.isCounter ? .counter : .gauge, family.help)
             for sample in samples { page.add(sample.value, labels: sample.labels) }
@@ -46,7 +46,9 @@ extension Job {
 extension PrometheusWriter {
     fileprivate typealias Tasks = [(Job, WorkerMetrics.TaskMetrics)]
 
-    fileprivate mutating func addWorker(_ jobs: [Job], startups: [WorkerMetrics.Startup: Int]) {
+    fileprivate mutating func addWorkerMetrics(
+        _ jobs: [Job], startups: [WorkerMetrics.Startup: Int]
+    ) {
         for (kind, isTask) in [("connector", false), ("task", true)] {
             let prefix = "connect_worker_metrics_\(kind)_"
             gauge(
@@ -66,7 +68,7 @@ extension PrometheusWriter {
         }
     }
 
-    fileprivate mutating func addRebalances(_ current: RESTAPI.HerderSnapshot, now: Instant) {
+    fileprivate mutating func addRebalanceMetrics(_ current: RESTAPI.HerderSnapshot, now: Instant) {
         guard let membership = current.membership else { return }
         let prefix = "connect_worker_rebalance_metrics_"
         gauge(prefix + "epoch", "The generation of the worker group.", membership.generation)
@@ -92,8 +94,8 @@ extension PrometheusWriter {
             recent.maximum)
     }
 
-    fileprivate mutating func addStates(_ jobs: [Job], _ current: RESTAPI.HerderSnapshot) {
-        func state(_ job: Job) -> ConnectorOrTaskStatus.State {
+    fileprivate mutating func addStatusMetrics(_ jobs: [Job], _ current: RESTAPI.HerderSnapshot) {
+        func reportedState(_ job: Job) -> ConnectorOrTaskStatus.State {
             current.statuses.jobs[job]?.state ?? .unassigned
         }
         for (name, isTask) in [
@@ -101,12 +103,16 @@ extension PrometheusWriter {
         ] {
             begin(name, .gauge, "1 for the current state.")
             for job in jobs where job.isTask == isTask {
-                add(1, labels: job.metricLabels + [("status", state(job).rawValue.lowercased())])
+                add(
+                    1,
+                    labels: job.metricLabels + [
+                        ("status", reportedState(job).rawValue.lowercased())
+                    ])
             }
         }
         // As in Kafka, each worker counts its own tasks, so that a sum over the workers counts each task once.
         let states = Dictionary(grouping: jobs.filter(\.isTask), by: \.connector).mapValues {
-            $0.map(state)
+            $0.map(reportedState)
         }
         for wanted: ConnectorOrTaskStatus.State? in [
             nil, .running, .paused, .failed, .unassigned, .restarting,
@@ -121,7 +127,7 @@ extension PrometheusWriter {
         }
     }
 
-    fileprivate mutating func addCounters(_ tasks: Tasks, now: Instant) {
+    fileprivate mutating func addTaskCounters(_ tasks: Tasks, now: Instant) {
         for counter in TaskCounter.allCases {
             add(counter.rawValue, .counter, counter.help, tasks) {
                 $0.counters[counter]?.total ?? 0
@@ -137,15 +143,16 @@ extension PrometheusWriter {
             let name = "connector_task_metrics_offset_commit_\(word)_percentage"
             add(name, .gauge, "The \(word) ratio of recent offset commits, from 0 to 1.", tasks) {
                 task in
-                func recent(_ counter: TaskCounter) -> Double {
+                func recentCount(_ counter: TaskCounter) -> Double {
                     task.counters[counter]?.recent.summary(now: now)?.sum ?? 0
                 }
-                return recent(counter) / max(recent(.commits) + recent(.commitFailures), 1)
+                return recentCount(counter)
+                    / max(recentCount(.commits) + recentCount(.commitFailures), 1)
             }
         }
     }
 
-    fileprivate mutating func addStatistics(_ tasks: Tasks, now: Instant) {
+    fileprivate mutating func addTaskStatistics(_ tasks: Tasks, now: Instant) {
         for statistic in TaskStatistic.allCases {
             let (prefix, suffix) = statistic.name
             add(prefix + "avg" + suffix, .gauge, "The recent average \(statistic.subject).", tasks)

@@ -9,16 +9,16 @@ internal import TextFormats
 /// The endpoints that read, alter and reset a connector's offsets (KIP-875).
 extension RESTAPI {
     /// One element of the `offsets` array in a request. A nil offset resets the partition.
-    private typealias Change = (partition: JSONValue, offset: JSONValue?)
+    private typealias OffsetChange = (partition: JSONValue, offset: JSONValue?)
 
     func listOffsets(_ call: Call) throws -> HTTPResponse {
-        let services = try services(for: connector(call.name))
-        do { return try offsets(services) } catch let error as ConnectError {
+        let services = try pluginServices(for: lookUpConnector(call.name))
+        do { return try offsetsResponse(services) } catch let error as ConnectError {
             throw error.masking(services.secrets)
         }
     }
 
-    private func offsets(_ services: PluginServices) throws -> HTTPResponse {
+    private func offsetsResponse(_ services: PluginServices) throws -> HTTPResponse {
         var pairs: [(partition: JSONValue, offset: JSONValue)] = []
         if services.setup.plugin.kind == .sink {
             pairs = try sinkOffsets(services).sorted { $0.key < $1.key }.map {
@@ -27,8 +27,7 @@ extension RESTAPI {
                     JSONValue(fields: [
                         "kafka_topic": .string(partition.topic.text),
                         "kafka_partition": .integer(partition.partition),
-                    ]),
-                    JSONValue(fields: ["kafka_offset": .integer(committed.offset.rawValue)])
+                    ]), JSONValue(fields: ["kafka_offset": .integer(committed.offset.rawValue)])
                 )
             }
         } else {
@@ -47,8 +46,8 @@ extension RESTAPI {
     }
 
     func modifyOffsets(_ call: Call, isReset: Bool) throws -> HTTPResponse {
-        let changes = isReset ? nil : try Self.changes(in: call.body())
-        let services = try services(for: stoppedConnector(call.name))
+        let changes = isReset ? nil : try Self.parseOffsetChanges(in: call.jsonBody())
+        let services = try pluginServices(for: stoppedConnector(call.name))
         let isManaged: Bool
         do {
             let isSink = services.setup.plugin.kind == .sink
@@ -68,7 +67,9 @@ extension RESTAPI {
         return .json(JSONValue(fields: ["message": .string(message)]))
     }
 
-    private func services(for connector: ClusterConfigState.Connector) throws -> PluginServices {
+    private func pluginServices(for connector: ClusterConfigState.Connector) throws
+        -> PluginServices
+    {
         let setup = try worker.setUp(connector.settings)
         return PluginServices(
             Job(setup.name), setup, worker: worker, interruption: makeTimeoutInterruption())
@@ -82,7 +83,7 @@ extension RESTAPI {
         let deadline =
             SystemClock.monotonic() + worker.config[WorkerSetting.shutdownTimeout] + .seconds(1)
         while true {
-            let connector = try current.config.existing(name)
+            let connector = try current.config.requireConnector(name)
             guard current.config.targetState(of: name) == .stopped, connector.tasks.isEmpty else {
                 throw RequestError(
                     400,
@@ -97,7 +98,9 @@ extension RESTAPI {
         }
     }
 
-    private static func changes(in body: JSONValue) throws(RequestError) -> [Change] {
+    private static func parseOffsetChanges(in body: JSONValue) throws(RequestError)
+        -> [OffsetChange]
+    {
         guard let elements = body["offsets"]?.array, !elements.isEmpty else {
             throw RequestError(400, "The body must have a non-empty array named offsets.")
         }
@@ -106,7 +109,7 @@ extension RESTAPI {
         if let unknown = names.first(where: { $0 != "partition" && $0 != "offset" }) {
             throw RequestError(
                 400,
-                "The member \(unknown) is unknown. An element of offsets has a partition and an offset."
+                "The JSON member \(unknown) is unknown. An element of 'offsets' may have only 'partition' and 'offset'."
             )
         }
         return elements.map {
@@ -118,7 +121,7 @@ extension RESTAPI {
 
     /// Alters the source offsets, or resets all of them if `changes` is nil. Returns true if the connector has
     /// validated the offsets.
-    private func modifySourceOffsets(_ changes: [Change]?, _ services: PluginServices) throws
+    private func modifySourceOffsets(_ changes: [OffsetChange]?, _ services: PluginServices) throws
         -> Bool
     {
         var offsets: [SourcePartition: SourceOffset?] = [:]
@@ -134,7 +137,7 @@ extension RESTAPI {
             offsets[SourcePartition(fields)] = .some(offset)
         }
         if worker.isExactlyOnce {
-            try perform { [name = services.job.connector] in
+            try performOnHerder { [name = services.job.connector] in
                 $0.fenceEarlierTasks(of: name, then: $1)
             }
         }
@@ -159,25 +162,25 @@ extension RESTAPI {
         }
     }
 
-    private static func sinkOffsets(in changes: [Change]) throws(RequestError) -> [TopicPartition:
-        Int64?]
+    private static func sinkOffsets(in changes: [OffsetChange]) throws(RequestError)
+        -> [TopicPartition: Int64?]
     {
-        func number(_ value: JSONValue?) -> Int64? {
+        func nonNegativeInteger(_ value: JSONValue?) -> Int64? {
             (value?.number?.int64 ?? value?.string.flatMap { Int64($0) }).flatMap {
                 $0 < 0 ? nil : $0
             }
         }
         var offsets: [TopicPartition: Int64?] = [:]
         for change in changes {
-            let offset = number(change.offset?["kafka_offset"])
+            let offset = nonNegativeInteger(change.offset?["kafka_offset"])
             guard let topic = change.partition["kafka_topic"]?.string,
                 (offset == nil) == (change.offset == nil),
-                let partition = number(change.partition["kafka_partition"]).flatMap(
+                let partition = nonNegativeInteger(change.partition["kafka_partition"]).flatMap(
                     Int32.init(exactly:))
             else {
                 throw RequestError(
                     400,
-                    "A sink's partition needs kafka_topic and kafka_partition, and its offset needs kafka_offset."
+                    "For a sink, 'partition' needs kafka_topic and kafka_partition, and 'offset' needs kafka_offset."
                 )
             }
             guard TopicName.isValid(topic) else {
@@ -200,7 +203,8 @@ extension RESTAPI {
         }
     }
 
-    private func modifySinkOffsets(_ changes: [Change]?, _ services: PluginServices) throws -> Bool
+    private func modifySinkOffsets(_ changes: [OffsetChange]?, _ services: PluginServices) throws
+        -> Bool
     {
         let offsets =
             try changes.map(Self.sinkOffsets(in:)) ?? sinkOffsets(services).mapValues { _ in nil }

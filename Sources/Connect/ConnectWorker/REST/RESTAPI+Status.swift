@@ -11,58 +11,57 @@ extension RESTAPI {
         guard !expansions.isEmpty else { return .json(.array(names.map(JSONValue.string))) }
         let members = try names.map { name in
             let value = JSONValue(fields: [
-                "status": expansions.contains("status") ? try status(name, in: current) : nil,
-                "info": expansions.contains("info") ? try info(name, in: current) : nil,
+                "status": expansions.contains("status")
+                    ? try connectorStatus(name, in: current) : nil,
+                "info": expansions.contains("info") ? try connectorInfo(name, in: current) : nil,
             ])
             return JSONValue.Member(name: name, value: value)
         }
         return .json(.object(members))
     }
 
-    func info(_ name: String, in current: HerderSnapshot) throws -> JSONValue {
-        let connector = try current.config.existing(name)
+    func connectorInfo(_ name: String, in current: HerderSnapshot) throws -> JSONValue {
+        let connector = try current.config.requireConnector(name)
         return JSONValue(fields: [
             "name": .string(name), "config": JSONValue(settings: connector.settings),
             "tasks": .array(connector.tasks.indices.map { Self.taskID(name, $0) }),
-            "type": .string(type(of: connector)),
+            "type": .string(connectorType(of: connector)),
         ])
     }
 
     /// - Parameter restarting: The connectors and tasks that are shown as RESTARTING.
-    func status(_ name: String, in current: HerderSnapshot, restarting: Set<Job> = []) throws
-        -> JSONValue
+    func connectorStatus(_ name: String, in current: HerderSnapshot, restarting: Set<Job> = [])
+        throws -> JSONValue
     {
-        let connector = try current.config.existing(name)
+        let connector = try current.config.requireConnector(name)
         let metrics = worker.metrics.snapshot
         let states = current.config.jobs(of: name).map {
-            state(
-                of: $0, in: current, isRestarting: restarting.contains($0),
-                metrics: metrics[$0])
+            statusJSON(
+                of: $0, in: current, isRestarting: restarting.contains($0), metrics: metrics[$0])
         }
         return JSONValue(fields: [
             "name": .string(name), "connector": states[0],
             "tasks": .array(Array(states.dropFirst())),
-            "type": .string(type(of: connector)),
+            "type": .string(connectorType(of: connector)),
         ])
     }
 
     func listTasks(_ call: Call) throws -> HTTPResponse {
-        let tasks = try connector(call.name).tasks.enumerated().map {
+        let tasks = try lookUpConnector(call.name).tasks.enumerated().map {
             JSONValue(fields: ["id": Self.taskID(call.name, $0), "config": JSONValue(settings: $1)])
         }
         return .json(.array(tasks))
     }
 
     func taskStatus(_ call: Call) throws -> HTTPResponse {
-        let (job, current) = try task(call)
+        let (job, current) = try requestedTask(call)
         return .json(
-            state(
-                of: job, in: current, isRestarting: false,
-                metrics: worker.metrics.snapshot[job]))
+            statusJSON(
+                of: job, in: current, isRestarting: false, metrics: worker.metrics.snapshot[job]))
     }
 
     /// Returns the task that the request's path identifies, and the herder's current state.
-    func task(_ call: Call) throws -> (Job, HerderSnapshot) {
+    func requestedTask(_ call: Call) throws -> (Job, HerderSnapshot) {
         let current = try snapshot(with: call.name)
         guard let job = Int(call.parameters[1]).map({ Job(call.name, task: $0) }),
             current.config.contains(job)
@@ -84,7 +83,7 @@ extension RESTAPI {
         guard worker.config[WorkerSetting.allowsTopicReset] else {
             throw RequestError(403, "Topic tracking reset is disabled.")
         }
-        try perform { [name = call.name] in $0.resetTopics(of: name, then: $1) }
+        try performOnHerder { [name = call.name] in $0.resetTopics(of: name, then: $1) }
         return HTTPResponse(status: 202)
     }
 
@@ -98,13 +97,13 @@ extension RESTAPI {
         JSONValue(fields: ["connector": .string(name), "task": .integer(number)])
     }
 
-    func type(of connector: ClusterConfigState.Connector) -> String {
+    func connectorType(of connector: ClusterConfigState.Connector) -> String {
         do { return try worker.plugin(for: connector.settings).kind.rawValue } catch {
             return "unknown"
         }
     }
 
-    private func state(
+    private func statusJSON(
         of job: Job, in current: HerderSnapshot, isRestarting: Bool,
         metrics: WorkerMetrics.TaskMetrics?
     ) -> JSONValue {

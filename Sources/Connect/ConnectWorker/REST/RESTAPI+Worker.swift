@@ -32,7 +32,7 @@ extension RESTAPI {
     }
 
     /// Reports whether the worker can handle requests (KIP-1017).
-    func health() -> HTTPResponse {
+    func healthResponse() -> HTTPResponse {
         let (status, word, message) =
             if !hasStarted {
                 (503, "starting", "The worker is still starting.")
@@ -49,7 +49,7 @@ extension RESTAPI {
     // MARK: Plug-ins
 
     func listPlugins(_ call: Call) throws -> HTTPResponse {
-        let connectorsOnly = call.flag("connectorsOnly", default: true)
+        let connectorsOnly = call.queryFlag("connectorsOnly", default: true)
         let plugins = worker.plugins.plugins.filter { !connectorsOnly || $0.connectorType != nil }
             .map {
                 JSONValue(fields: [
@@ -75,7 +75,7 @@ extension RESTAPI {
     }
 
     func validateConfig(_ call: Call) throws -> HTTPResponse {
-        let settings = try call.body().requireSettings()
+        let settings = try call.jsonBody().requireSettings()
         let className = try worker.plugin(for: settings).descriptor.className
         guard try worker.plugins.connector(named: call.name).descriptor.className == className
         else {
@@ -93,7 +93,7 @@ extension RESTAPI {
     func dryRun(_ call: Call) throws -> HTTPResponse {
         // The client may have disconnected while the request waited for a thread.
         guard !call.request.cancellation.isCancelled else { throw ConnectError.interrupted }
-        let body = try call.body()
+        let body = try call.jsonBody()
         let run = try TransformDryRun(
             (body["config"] ?? .null).requireSettings(), worker: worker,
             cancellation: call.request.cancellation)
@@ -115,7 +115,7 @@ extension RESTAPI {
 
     func listLoggers() -> HTTPResponse { .json(.object(loggers)) }
 
-    func logger(_ call: Call) throws -> HTTPResponse {
+    func describeLogger(_ call: Call) throws -> HTTPResponse {
         guard let found = JSONValue.object(loggers)[call.name] else {
             throw RequestError(404, "Logger \(call.name) not found.")
         }
@@ -124,8 +124,8 @@ extension RESTAPI {
 
     /// Changes a log level on this worker, or on all workers (KIP-495, KIP-976).
     func setLogger(_ call: Call) throws -> HTTPResponse {
-        guard let text = try call.body()["level"]?.string else {
-            throw RequestError(400, "The body must have a level.")
+        guard let text = try call.jsonBody()["level"]?.string else {
+            throw RequestError(400, "The body must have a string named level.")
         }
         guard let level = LogLevel(name: text) else {
             throw RequestError(404, "The log level '\(text)' is invalid.")
@@ -133,7 +133,7 @@ extension RESTAPI {
         guard call.request.parameters("scope").first?.lowercased() == "cluster" else {
             return .json(.array(setLevel(level, of: call.name).map(JSONValue.string)))
         }
-        try change { [name = call.name] _ in [.loggerLevel(name, level: level.name)] }
+        try changeConfig { [name = call.name] _ in [.loggerLevel(name, level: level.name)] }
         return HTTPResponse(status: 204)
     }
 

@@ -34,21 +34,21 @@ final class RESTAPI: Sendable {
     static let router: HTTPRouter<Endpoint> = {
         var router = HTTPRouter<Endpoint>()
         router.add("GET", "/") { api, _ in api.serverInfo() }
-        router.add("GET", "/health") { api, _ in api.health() }
-        router.add("GET", "/metrics") { api, _ in try api.metrics() }
+        router.add("GET", "/health") { api, _ in api.healthResponse() }
+        router.add("GET", "/metrics") { api, _ in try api.metricsPage() }
         router.add("GET", "/connectors") { try $0.listConnectors($1) }
         router.add("POST", "/connectors") { try $0.createConnector($1) }
         router.add("GET", "/connectors/{name}") {
-            .json(try $0.info($1.name, in: $0.snapshot(with: $1.name)))
+            .json(try $0.connectorInfo($1.name, in: $0.snapshot(with: $1.name)))
         }
         router.add("DELETE", "/connectors/{name}") { try $0.deleteConnector($1) }
         router.add("GET", "/connectors/{name}/config") {
-            .json(JSONValue(settings: try $0.connector($1.name).settings))
+            .json(JSONValue(settings: try $0.lookUpConnector($1.name).settings))
         }
         router.add("PUT", "/connectors/{name}/config") { try $0.putConfig($1) }
         router.add("PATCH", "/connectors/{name}/config") { try $0.patchConfig($1) }
         router.add("GET", "/connectors/{name}/status") {
-            .json(try $0.status($1.name, in: $0.snapshot(with: $1.name)))
+            .json(try $0.connectorStatus($1.name, in: $0.snapshot(with: $1.name)))
         }
         router.add("PUT", "/connectors/{name}/pause") { try $0.setTargetState(.paused, $1) }
         router.add("PUT", "/connectors/{name}/resume") { try $0.setTargetState(.started, $1) }
@@ -71,7 +71,7 @@ final class RESTAPI: Sendable {
         router.add("PUT", "/connector-plugins/{name}/config/validate") { try $0.validateConfig($1) }
         router.add("POST", "/dry-run") { try $0.dryRun($1) }
         router.add("GET", "/admin/loggers") { api, _ in api.listLoggers() }
-        router.add("GET", "/admin/loggers/{name}") { try $0.logger($1) }
+        router.add("GET", "/admin/loggers/{name}") { try $0.describeLogger($1) }
         router.add("PUT", "/admin/loggers/{name}") { try $0.setLogger($1) }
         return router
     }()
@@ -98,7 +98,7 @@ final class RESTAPI: Sendable {
                     config: herder.config, statuses: herder.statuses, membership: herder.membership,
                     rebalanceTimes: herder.rebalanceTimes, assignedJobs: herder.assignedJobs,
                     isReady: herder.isReady))
-        }.value("read its state", within: .seconds(10), nil)
+        }.value("read the herder's state", within: .seconds(10), nil)
     }
 
     /// Returns a snapshot that contains the named connector. If the connector is unknown, the method first reads the
@@ -106,7 +106,7 @@ final class RESTAPI: Sendable {
     func snapshot(with name: String) throws -> HerderSnapshot {
         var current = try snapshot()
         if current.config.connectors[name] == nil {
-            try perform { $0.refreshConfig(then: $1) }
+            try performOnHerder { $0.refreshConfig(then: $1) }
             current = try snapshot()
         }
         guard current.config.connectors[name] != nil else {
@@ -115,12 +115,12 @@ final class RESTAPI: Sendable {
         return current
     }
 
-    func connector(_ name: String) throws -> ClusterConfigState.Connector {
-        try snapshot(with: name).config.existing(name)
+    func lookUpConnector(_ name: String) throws -> ClusterConfigState.Connector {
+        try snapshot(with: name).config.requireConnector(name)
     }
 
     /// Runs an operation of the herder and waits until the operation has completed.
-    func perform(
+    func performOnHerder(
         _ operation:
             @escaping @Sendable (Herder, @escaping @Sendable (RequestError?) -> Void) -> Void
     ) throws {
@@ -131,16 +131,16 @@ final class RESTAPI: Sendable {
 
     /// Changes the configuration. A follower throws an error that makes `RESTFrontend` forward the request to the
     /// leader.
-    func change(
+    func changeConfig(
         _ decide: @escaping @Sendable (ClusterConfigState) throws(RequestError) -> [ConfigRecord]
     ) throws {
-        try perform { $0.changeConfig(decide, then: $1) }
+        try performOnHerder { $0.changeConfig(decide, then: $1) }
     }
 
     /// Returns the latest state if this worker is the leader. A follower throws an error that makes `RESTFrontend`
     /// forward the request to the leader.
     func leaderSnapshot() throws -> HerderSnapshot {
-        try change { _ in [] }
+        try changeConfig { _ in [] }
         return try snapshot()
     }
 
@@ -155,7 +155,7 @@ final class RESTAPI: Sendable {
 extension ClusterConfigState {
     /// Returns the connector whose name has exactly these bytes. Swift also treats other Unicode forms of a name as
     /// equal, but their records in the config topic would have different keys.
-    func existing(_ name: String) throws(RequestError) -> Connector {
+    func requireConnector(_ name: String) throws(RequestError) -> Connector {
         guard let index = connectors.index(forKey: name),
             connectors[index].key.utf8.elementsEqual(name.utf8)
         else { throw .unknownConnector(name) }
@@ -164,7 +164,7 @@ extension ClusterConfigState {
 }
 
 extension RESTAPI.Call {
-    func body() throws(RequestError) -> JSONValue {
+    func jsonBody() throws(RequestError) -> JSONValue {
         let type = request.header("Content-Type")?.lowercased() ?? "application/json"
         guard type.hasPrefix("application/json") else {
             throw RequestError(415, "The Content-Type must be application/json.")
@@ -177,7 +177,7 @@ extension RESTAPI.Call {
         }
     }
 
-    func flag(_ name: String, default value: Bool = false) -> Bool {
+    func queryFlag(_ name: String, default value: Bool = false) -> Bool {
         request.parameters(name).first.map { $0.lowercased() == "true" } ?? value
     }
 }

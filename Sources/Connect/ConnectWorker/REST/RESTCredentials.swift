@@ -25,7 +25,7 @@ struct RESTCredentials: Sendable {
         guard !passwords.isEmpty else {
             throw ConnectError(
                 .config, "The credentials file \(path) has no users.",
-                remedy: "Add a line `user=password`.")
+                remedy: "Add a line `user=password` to the file.")
         }
     }
 

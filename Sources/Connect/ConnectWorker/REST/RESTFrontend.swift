@@ -79,11 +79,11 @@ final class RESTFrontend: Sendable {
         case .found where request.segments == ["health"]:
             // A health probe must not wait behind slow requests. The probe blocks only until the herder's next loop
             // iteration.
-            respond(api.health())
+            respond(api.healthResponse())
         case .found(let endpoint, let parameters):
             let isQueued = pool.submit {
                 let call = RESTAPI.Call(request: request, parameters: parameters)
-                let response = self.run(endpoint, call)
+                let response = self.callEndpoint(endpoint, call)
                 // A validation and a dry run are also written to the audit log, because they can connect to other
                 // systems.
                 if request.method != "GET", request.method != "HEAD" {
@@ -99,13 +99,13 @@ final class RESTFrontend: Sendable {
         }
     }
 
-    private func run(_ endpoint: RESTAPI.Endpoint, _ call: RESTAPI.Call) -> HTTPResponse {
+    private func callEndpoint(_ endpoint: RESTAPI.Endpoint, _ call: RESTAPI.Call) -> HTTPResponse {
         guard api.hasStarted else {
             return RequestError(503, "The worker is still starting.").response
         }
         let failure: RequestError
         do { return try endpoint(api, call) } catch let error as RequestError {
-            if let url = error.forwardURL, call.flag("forward", default: true) {
+            if let url = error.forwardURL, call.queryFlag("forward", default: true) {
                 return forward(call.request, to: url)
             }
             failure = error
@@ -146,9 +146,13 @@ final class RESTFrontend: Sendable {
             ).response
         }
         // The client's next request to this worker must see the change.
-        do { if response.isSuccess { try api.perform { $0.refreshConfig(then: $1) } } } catch {
-            return RequestError(500, "The worker at \(base) has performed the request. \(error)")
-                .response
+        do {
+            if response.isSuccess { try api.performOnHerder { $0.refreshConfig(then: $1) } }
+        } catch {
+            return RequestError(
+                500,
+                "The worker at \(base) has performed the request, but this worker may not show the change yet. \(error)"
+            ).response
         }
         let headers = response.headers.filter {
             ["content-type", "location"].contains($0.name.lowercased())

@@ -41,7 +41,7 @@ final class TransformDryRun {
         } catch {
             throw ConnectError(.config, "\(error)".masking(secrets))
         }
-        func converter(schemas: Bool) throws(ConnectError) -> any Converter {
+        func jsonConverter(schemas: Bool) throws(ConnectError) -> any Converter {
             let settings = [
                 "schemas.enable": "\(schemas)", "decimal.format": "NUMERIC",
                 "replace.null.with.default": "false",
@@ -49,7 +49,7 @@ final class TransformDryRun {
             return try worker.plugins.makeConverter(
                 "JsonConverter", properties: settings, isKey: false)
         }
-        json = (try converter(schemas: false), try converter(schemas: true))
+        json = (try jsonConverter(schemas: false), try jsonConverter(schemas: true))
         let topics = (raw["topics"] ?? raw["topic"] ?? "").split(separator: ",")
         defaultTopic = topics.first?.trimmedAsInJava ?? "sample"
     }
@@ -57,33 +57,33 @@ final class TransformDryRun {
     /// Returns the record at the input and after each transform. The list ends where the record is dropped or rejected.
     func steps(for sample: JSONValue) throws -> [JSONValue] {
         var record: ConnectRecord
-        do { record = try self.record(from: sample) } catch let failure as RecordFailure {
-            return [step("input", failure.className, "failed", error: failure.error)]
+        do { record = try self.parseRecord(from: sample) } catch let failure as RecordFailure {
+            return [stepJSON("input", failure.className, "failed", error: failure.error)]
         }
-        var steps = [step("input", nil, "read", record: try recordJSON(record))]
+        var steps = [stepJSON("input", nil, "read", record: try recordJSON(record))]
         for transform in pipeline.steps {
             do throws(ConnectError) {
                 guard !cancellation.isCancelled else { throw .interrupted }
                 let applies = try transform.applies(to: record)
-                guard let next = applies ? try transform.apply(to: record) : record
-                else {
-                    return steps + [step(transform.alias, transform.className, "dropped")]
+                guard let next = applies ? try transform.apply(to: record) : record else {
+                    return steps + [stepJSON(transform.alias, transform.className, "dropped")]
                 }
                 record = next
                 let outcome = applies ? "applied" : "skipped"
                 steps.append(
-                    step(
+                    stepJSON(
                         transform.alias, transform.className, outcome,
-                        record: try recordJSON(record))
-                )
+                        record: try recordJSON(record)))
             } catch {
-                return steps + [step(transform.alias, transform.className, "failed", error: error)]
+                return steps + [
+                    stepJSON(transform.alias, transform.className, "failed", error: error)
+                ]
             }
         }
         return steps
     }
 
-    private func step(
+    private func stepJSON(
         _ name: String, _ className: String?, _ outcome: String, record: JSONValue = .null,
         error: ConnectError? = nil
     ) -> JSONValue {
@@ -95,7 +95,7 @@ final class TransformDryRun {
 
     // MARK: Records in JSON
 
-    private func record(from sample: JSONValue) throws -> ConnectRecord {
+    private func parseRecord(from sample: JSONValue) throws -> ConnectRecord {
         guard sample["value"] != nil else {
             throw RequestError(
                 400, "The sample record must be an object with a member named value.")
@@ -109,23 +109,23 @@ final class TransformDryRun {
         }
         guard sample["encoding"]?.string == "base64" else {
             return ConnectRecord(
-                topic: topic, partition: partition, key: try data(sample["key"]),
-                value: try data(sample["value"]), timestamp: timestamp,
-                headers: try headers.map { Header($0.key, try data($0.value)) }, offset: offset)
+                topic: topic, partition: partition, key: try parseValue(sample["key"]),
+                value: try parseValue(sample["value"]), timestamp: timestamp,
+                headers: try headers.map { Header($0.key, try parseValue($0.value)) },
+                offset: offset)
         }
         return try pipeline.decode(
             ConsumerRecord(
                 partition: TopicPartition(SinkPartition(topic: topic, partition: partition)),
                 offset: Offset(offset), timestamp: Timestamp(timestamp ?? -1),
-                timestampType: .createTime,
-                leaderEpoch: .none, key: try bytes(sample["key"]),
-                value: try bytes(sample["value"]),
+                timestampType: .createTime, leaderEpoch: .none,
+                key: try decodeBase64(sample["key"]), value: try decodeBase64(sample["value"]),
                 headers: try headers.map {
-                    RecordHeader(key: SharedBytes(utf8: $0.key), value: try bytes($0.value))
+                    RecordHeader(key: SharedBytes(utf8: $0.key), value: try decodeBase64($0.value))
                 }), isCancelled: { [cancellation] in cancellation.isCancelled })
     }
 
-    private func bytes(_ value: JSONValue?) throws(RequestError) -> SharedBytes? {
+    private func decodeBase64(_ value: JSONValue?) throws(RequestError) -> SharedBytes? {
         guard let value, value != .null else { return nil }
         guard let bytes = value.string.flatMap(SharedBytes.init(base64:)) else {
             throw RequestError(
@@ -135,7 +135,7 @@ final class TransformDryRun {
     }
 
     /// Converts plain JSON, or an envelope of JsonConverter with the members `schema` and `payload`.
-    private func data(_ value: JSONValue?) throws(RequestError) -> SchemaAndValue {
+    private func parseValue(_ value: JSONValue?) throws(RequestError) -> SchemaAndValue {
         guard let value else { return .null }
         let isEnvelope = value.members?.map(\.name).sorted() == ["payload", "schema"]
         do {
@@ -147,7 +147,7 @@ final class TransformDryRun {
     }
 
     private func recordJSON(_ record: ConnectRecord) throws(ConnectError) -> JSONValue {
-        func envelope(_ data: SchemaAndValue) throws(ConnectError) -> JSONValue? {
+        func envelopeJSON(_ data: SchemaAndValue) throws(ConnectError) -> JSONValue? {
             guard !cancellation.isCancelled else { throw .interrupted }
             let bytes = try json.enveloped.encode(data, topic: record.topic)
             // A header without a value also takes space in the response.
@@ -155,15 +155,15 @@ final class TransformDryRun {
             guard responseBytes <= Self.responseBytesMax else {
                 throw ConnectError(
                     .config, "The records of the dry run exceed \(Self.responseBytesMax) bytes.",
-                    remedy: "Use a smaller sample.")
+                    remedy: "Use a smaller sample record.")
             }
             return bytes.flatMap { JSONValue(bytes: SharedBytes($0)) }
         }
-        let (key, value) = (try envelope(record.key), try envelope(record.value))
+        let (key, value) = (try envelopeJSON(record.key), try envelopeJSON(record.value))
         let headers = try record.headers.map { header throws(ConnectError) in
             JSONValue(fields: [
                 "key": .string(header.key),
-                "value": try envelope(header.value)?["payload"] ?? .null,
+                "value": try envelopeJSON(header.value)?["payload"] ?? .null,
             ])
         }
         return JSONValue(fields: [

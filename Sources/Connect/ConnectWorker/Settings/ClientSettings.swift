@@ -15,7 +15,7 @@ package struct ClientSettings: Sendable {
     let worker: Config
     let connector: JobSettings
 
-    private func properties(_ role: Role, defaults: JobSettings = [:]) -> Properties {
+    private func mergedProperties(_ role: Role, defaults: JobSettings = [:]) -> Properties {
         var settings = defaults
         settings["bootstrap.servers"] = worker.properties["bootstrap.servers"]
         settings.merge(worker.properties.withPrefix("\(role).")) { $1 }
@@ -27,7 +27,7 @@ package struct ClientSettings: Sendable {
     package static func client(_ properties: Properties, warn: (String) -> Void = { _ in })
         throws(ConnectError) -> ClientConfiguration
     {
-        try parsing {
+        try mappingErrors {
             var client = ClientConfiguration(
                 bootstrapServers: try ServerAddress.list(properties["bootstrap.servers"] ?? ""))
             try client.update(from: properties)
@@ -37,13 +37,12 @@ package struct ClientSettings: Sendable {
     }
 
     func client(_ role: Role, id: String) throws(ConnectError) -> ClientConfiguration {
-        try Self.client(properties(role, defaults: ["client.id": id]))
+        try Self.client(mergedProperties(role, defaults: ["client.id": id]))
     }
 
     /// Returns the producer's settings. By default, the producer retries for as long as Kafka is unavailable.
     func producer(transactionalID: Identifier? = nil, transactionLength: Duration = .zero)
-        throws(ConnectError)
-        -> ProducerConfiguration
+        throws(ConnectError) -> ProducerConfiguration
     {
         var producer = ProducerConfiguration()
         // A source is often faster than Kafka. Large batches drain its backlog, and a small buffer bounds its memory.
@@ -51,25 +50,25 @@ package struct ClientSettings: Sendable {
         producer.deliveryTimeout = .milliseconds(Int32.max)
         if transactionalID == nil { producer.blockMax = producer.deliveryTimeout }
         producer.transactionTimeout += min(transactionLength, .minutes(10))
-        var properties = properties(.producer)
+        var properties = mergedProperties(.producer)
         properties["transactional.id"] = transactionalID?.text
-        try Self.parsing { _ = try producer.update(from: properties) }
+        try Self.mappingErrors { _ = try producer.update(from: properties) }
         return producer
     }
 
     /// The ID of a sink's consumer group.
     var groupID: Identifier {
-        Identifier(properties(.consumer)["group.id"] ?? "connect-\(connector["name"] ?? "")")
+        Identifier(mergedProperties(.consumer)["group.id"] ?? "connect-\(connector["name"] ?? "")")
     }
 
     /// Returns the consumer's settings, and the maximum number of records in one call of `put`.
     func consumer() throws(ConnectError) -> (settings: ConsumerConfiguration, batchSize: Int) {
         // With a short session timeout, the partitions of a dead worker's task are reassigned as soon as the task
         // itself moves.
-        let properties = properties(
+        let properties = mergedProperties(
             .consumer, defaults: ["auto.offset.reset": "earliest", "session.timeout.ms": "10000"])
         var (consumer, group) = (ConsumerConfiguration(), GroupConfiguration(id: groupID))
-        try Self.parsing {
+        try Self.mappingErrors {
             try consumer.update(from: properties)
             try group.update(from: properties)
         }
@@ -86,7 +85,7 @@ package struct ClientSettings: Sendable {
         let policy = worker[WorkerSetting.overridePolicy]
         return Role.allCases.flatMap { role in
             connector.withPrefix("\(role).override.").keys.sorted().filter {
-                !isAllowed($0, policy: policy)
+                !allowsOverride($0, policy: policy)
             }.map {
                 ConfigProblem(
                     "\(role).override.\($0)",
@@ -95,7 +94,7 @@ package struct ClientSettings: Sendable {
         }
     }
 
-    private func isAllowed(_ name: String, policy: String) -> Bool {
+    private func allowsOverride(_ name: String, policy: String) -> Bool {
         switch policy {
         // A token URL can name a local file, whose contents the client would send to a broker of the user's choice.
         case "All": name != "sasl.oauthbearer.token.endpoint.url"
@@ -106,7 +105,9 @@ package struct ClientSettings: Sendable {
         }
     }
 
-    package static func parsing<Value>(_ body: () throws -> Value) throws(ConnectError) -> Value {
+    package static func mappingErrors<Value>(_ body: () throws -> Value) throws(ConnectError)
+        -> Value
+    {
         do { return try body() } catch {
             throw ConnectError(.config, "A client setting is invalid: \(error)")
         }

@@ -19,8 +19,7 @@ package enum ConnectorSetting {
         }.importance(.high).group("Common")
     static let className = ConfigKey.string(
         "connector.class", "The connector's class name or alias."
-    )
-    .importance(.high).group("Common")
+    ).importance(.high).group("Common")
     static let tasksMax = ConfigKey.int(
         "tasks.max", default: 1, in: 1...ConfigRecord.tasksMax, "The maximum number of tasks."
     ).importance(.high).group("Common")
@@ -30,32 +29,27 @@ package enum ConnectorSetting {
     ).group("Common")
     static let keyConverter = ConfigKey.className(
         "key.converter", "The key converter, instead of the worker's."
-    )
-    .optional().group("Common")
+    ).optional().group("Common")
     static let valueConverter = ConfigKey.className(
         "value.converter", "The value converter, instead of the worker's."
-    )
-    .optional().group("Common")
+    ).optional().group("Common")
     static let headerConverter = ConfigKey.className(
         "header.converter", "The header converter, instead of the worker's."
-    )
-    .optional().group("Common")
+    ).optional().group("Common")
     /// Kafka's settings for loading classes and for expiring secrets. These settings have no effect, but tools expect
     /// them in a validation result.
     private static let ignored: ConfigDefinition = [
-        pluginVersion("connector"), pluginVersion("key.converter"),
-        pluginVersion("value.converter"),
-        pluginVersion("header.converter"),
+        pluginVersionKey("connector"), pluginVersionKey("key.converter"),
+        pluginVersionKey("value.converter"), pluginVersionKey("header.converter"),
         ConfigKey.string(
             "config.action.reload", default: "restart",
             "Has no effect, because the values of the built-in config providers do not expire."
         ).group("Common"),
     ]
-    static let transforms = aliases(
+    static let transforms = aliasListKey(
         "transforms", "The aliases of the transforms, in the order in which they apply."
-    )
-    .group("Transforms")
-    static let predicates = aliases(
+    ).group("Transforms")
+    static let predicates = aliasListKey(
         "predicates", "The aliases of the predicates that transforms use."
     ).group("Predicates")
 
@@ -84,8 +78,7 @@ package enum ConnectorSetting {
         .importance(.high).group("Common")
     static let topicsPattern = ConfigKey.string(
         "topics.regex", default: "", "A pattern for the topics to consume."
-    )
-    .importance(.high).group("Common")
+    ).importance(.high).group("Common")
     static let deadLetterTopic = ConfigKey.string(
         "errors.deadletterqueue.topic.name", default: "",
         "The topic for records that cannot be processed."
@@ -99,8 +92,9 @@ package enum ConnectorSetting {
         "Whether dead-letter records have headers that describe their origin and the error."
     ).group("Error Handling")
 
-    static let topicGroups = aliases("topic.creation.groups", "The groups of rules for new topics.")
-        .group("Topic Creation")
+    static let topicGroups = aliasListKey(
+        "topic.creation.groups", "The groups of rules for new topics."
+    ).group("Topic Creation")
     static let exactlyOnce = ConfigKey<ExactlyOnce>.choice(
         "exactly.once.support", default: .requested,
         "Whether the connector is rejected without exactly-once support."
@@ -114,15 +108,13 @@ package enum ConnectorSetting {
     ).optional().group("Exactly Once Support")
     static let offsetsTopic = ConfigKey.string(
         "offsets.storage.topic", "The connector's own topic for source offsets."
-    )
-    .require(TopicName.rule) { TopicName.isValid($0) }.optional().group("offsets.topic")
+    ).require(TopicName.rule) { TopicName.isValid($0) }.optional().group("offsets.topic")
 
     package static let common: ConfigDefinition =
         [
             name, className, tasksMax, enforcesTasksMax, keyConverter, valueConverter,
-            headerConverter,
-            transforms,
-            predicates, retryTimeout, retryBackoffMax, tolerance, logsErrors, logsMessages,
+            headerConverter, transforms, predicates, retryTimeout, retryBackoffMax, tolerance,
+            logsErrors, logsMessages,
         ] + ignored
     package static let sink: ConfigDefinition = [
         topics, topicsPattern, deadLetterTopic, deadLetterReplicas, addsDeadLetterHeaders,
@@ -135,14 +127,15 @@ package enum ConnectorSetting {
         common + (plugin.kind == .sink ? sink : source)
     }
 
-    private static func pluginVersion(_ plugin: String) -> ConfigKey<String?> {
+    private static func pluginVersionKey(_ plugin: String) -> ConfigKey<String?> {
         ConfigKey.string(
             "\(plugin).plugin.version",
             "Has no effect, because a worker has one version of each plug-in."
         ).optional().group("Common")
     }
 
-    private static func aliases(_ name: String, _ documentation: String) -> ConfigKey<[String]> {
+    private static func aliasListKey(_ name: String, _ documentation: String) -> ConfigKey<[String]>
+    {
         ConfigKey.list(name, default: [], documentation)
             .require("The list must have at most 100 distinct, non-empty aliases.") {
                 $0.count <= 100 && Set($0).count == $0.count && !$0.contains("")

@@ -29,7 +29,7 @@ struct ResolvedSettings: Sendable {
                 variables.values.contains { $0.contains("${\(name.trimmedAsInJava):") }
             }
             .joined(separator: ",")
-        func resolve(_ settings: JobSettings) throws(ConnectError) -> JobSettings {
+        func resolveVariables(_ settings: JobSettings) throws(ConnectError) -> JobSettings {
             do {
                 let input = Properties(settings.merging(providers) { $1 })
                 return try ConfigVariableResolver.resolve(input).values.filter {
@@ -39,9 +39,9 @@ struct ResolvedSettings: Sendable {
                 throw ConnectError(.failed, error.description)
             }
         }
-        values = raw.merging(try resolve(variables)) { $1 }
+        values = raw.merging(try resolveVariables(variables)) { $1 }
         let single = JobSettings(variables.values.flatMap(Self.variables).map { ($0, $0) }) { $1 }
-        provided = try resolve(single).filter { $0.key != $0.value }
+        provided = try resolveVariables(single).filter { $0.key != $0.value }
     }
 
     /// Returns the variables in a text, each with its `${` and `}`.

@@ -6,7 +6,7 @@ internal import Patterns
 
 /// A source connector's `topic.creation` settings, which describe the topics that the worker creates for it (KIP-158).
 struct TopicCreationRules {
-    private struct Group {
+    private struct CreationGroup {
         let include: [CapturingPattern]
         let exclude: [CapturingPattern]
         let template: NewTopic
@@ -14,15 +14,14 @@ struct TopicCreationRules {
 
     private static let partitions = ConfigKey.int(
         "partitions", in: -1...Int(Int32.max), "The number of partitions."
-    )
-    .require("The value must be positive, or -1 for the broker's default.") { $0 != 0 }
+    ).require("The value must be positive, or -1 for the broker's default.") { $0 != 0 }
     private static let replicas = WorkerSetting.countOrBrokerDefault(
         "replication.factor", nil, "The number of replicas.")
-    private static let (include, exclude) = (patterns("include"), patterns("exclude"))
+    private static let (include, exclude) = (patternListKey("include"), patternListKey("exclude"))
 
-    private var groups: [Group] = []
+    private var groups: [CreationGroup] = []
 
-    private static func patterns(_ name: String) -> ConfigKey<[CapturingPattern]> {
+    private static func patternListKey(_ name: String) -> ConfigKey<[CapturingPattern]> {
         ConfigKey.list(name, default: [], "Patterns for topic names.").map {
             texts throws(InvalidValue) in
             do { return try texts.map(CapturingPattern.init) } catch {
@@ -47,7 +46,8 @@ struct TopicCreationRules {
             let own = name == "default" ? ["include": ".*"] : all.withPrefix(name + ".")
             let group: Config
             do { group = try definition.parse(defaults.merging(own) { $1 }) } catch {
-                throw ConnectError(.config, "In topic.creation.\(name): \(error)")
+                throw ConnectError(
+                    .config, "A setting in topic.creation.\(name) is invalid: \(error)")
             }
             var template = NewTopic(name: "")
             template.partitionCount = Int32(group[Self.partitions])
@@ -57,7 +57,7 @@ struct TopicCreationRules {
             }
             .sorted { $0.key < $1.key }.map { ConfigSetting($0.key, $0.value) }
             groups.append(
-                Group(
+                CreationGroup(
                     include: group[Self.include], exclude: group[Self.exclude], template: template))
         }
     }
@@ -74,7 +74,7 @@ struct TopicCreationRules {
             return topic
         } catch {
             throw ConnectError(
-                .config, "A topic.creation pattern failed for topic \(name): \(error).")
+                .config, "A topic.creation pattern cannot be applied to topic \(name): \(error).")
         }
     }
 }

@@ -10,7 +10,7 @@ package enum WorkerSetting {
     private static let jsonConverter = "org.apache.kafka.connect.json.JsonConverter"
 
     /// Returns a setting for a timeout, which fits the protocol's 32-bit fields.
-    private static func timeout(
+    private static func timeoutKey(
         _ name: String, _ value: Int, minimum: Int = 0, _ documentation: String
     ) -> ConfigKey<Duration> {
         ConfigKey.int(name, default: value, in: minimum...Int(Int32.max), documentation).map {
@@ -38,15 +38,15 @@ package enum WorkerSetting {
     static let flushInterval = ConfigKey.milliseconds(
         "offset.flush.interval.ms", default: 60_000, "The interval between a task's offset commits."
     )
-    static let flushTimeout = timeout(
+    static let flushTimeout = timeoutKey(
         "offset.flush.timeout.ms", 5_000, "The timeout of an offset commit.")
-    static let shutdownTimeout = timeout(
+    static let shutdownTimeout = timeoutKey(
         "task.shutdown.graceful.timeout.ms", 5_000, "How long the worker waits for a task to stop.")
-    static let restartBackoff = timeout(
+    static let restartBackoff = timeoutKey(
         "task.restart.backoff.ms", 2_000, minimum: 1,
         "The delay before a failed connector or task restarts. It doubles with each consecutive failure."
     )
-    static let restartBackoffMax = timeout(
+    static let restartBackoffMax = timeoutKey(
         "task.restart.backoff.max.ms", 60_000, minimum: 1, "The maximum restart delay.")
     static let restartAttempts = ConfigKey.int(
         "task.restart.max.attempts", default: -1, in: -1...Int(Int32.max),
@@ -148,17 +148,17 @@ package enum WorkerSetting {
     static let createsInternalTopics = ConfigKey.boolean(
         "internal.topics.automatic.creation.enable", default: true,
         "Whether the worker creates missing internal topics.")
-    static let sessionTimeout = timeout(
+    static let sessionTimeout = timeoutKey(
         "session.timeout.ms", 10_000, minimum: 100,
         "The time without a heartbeat after which a worker is lost.")
-    static let heartbeatInterval = timeout(
+    static let heartbeatInterval = timeoutKey(
         "heartbeat.interval.ms", 3_000, minimum: 1, "The interval between heartbeats.")
-    static let rebalanceTimeout = timeout(
+    static let rebalanceTimeout = timeoutKey(
         "rebalance.timeout.ms", 60_000, minimum: 1, "How long a rebalance waits for a worker.")
-    static let lostWorkerDelay = timeout(
+    static let lostWorkerDelay = timeoutKey(
         "scheduled.rebalance.max.delay.ms", 0,
         "How long the connectors and tasks of a lost worker wait for its return.")
-    static let sessionKeyLifetime = timeout(
+    static let sessionKeyLifetime = timeoutKey(
         "inter.worker.key.ttl.ms", 3_600_000,
         "The lifetime of the key that signs internal requests. 0 means forever.")
     static let signatureAlgorithm = ConfigKey.string(
@@ -175,20 +175,17 @@ package enum WorkerSetting {
     /// The settings of all workers.
     package static let common: ConfigDefinition = [
         bootstrapServers, keyConverter, valueConverter, headerConverter, flushInterval,
-        flushTimeout, shutdownTimeout,
-        restartBackoff, restartBackoffMax, restartAttempts, tasksLimit, tracksTopics,
-        allowsTopicReset,
-        createsTopics,
-        overridePolicy, overrideAllowlist, listeners, adminListeners, advertisedHost,
-        advertisedPort, advertisedScheme,
-        extensions, credentialsFile, allowedHosts, allowedOrigins, allowedMethods, responseHeaders,
+        flushTimeout, shutdownTimeout, restartBackoff, restartBackoffMax, restartAttempts,
+        tasksLimit, tracksTopics, allowsTopicReset, createsTopics, overridePolicy,
+        overrideAllowlist, listeners, adminListeners, advertisedHost, advertisedPort,
+        advertisedScheme, extensions, credentialsFile, allowedHosts, allowedOrigins, allowedMethods,
+        responseHeaders,
     ]
     package static let standalone: ConfigDefinition = [offsetsFile]
     package static let distributed: ConfigDefinition = [
         groupID, configTopic, offsetTopic, statusTopic, offsetPartitions, statusPartitions,
-        configReplicas,
-        offsetReplicas, statusReplicas, createsInternalTopics, sessionTimeout, heartbeatInterval,
-        rebalanceTimeout,
-        lostWorkerDelay, sessionKeyLifetime, signatureAlgorithm, groupProtocol, exactlyOnce,
+        configReplicas, offsetReplicas, statusReplicas, createsInternalTopics, sessionTimeout,
+        heartbeatInterval, rebalanceTimeout, lostWorkerDelay, sessionKeyLifetime,
+        signatureAlgorithm, groupProtocol, exactlyOnce,
     ]
 }

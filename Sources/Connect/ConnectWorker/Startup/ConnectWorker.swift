@@ -45,7 +45,8 @@ public enum ConnectWorker {
             let properties = try WorkerProperties(
                 settings(inFile: path), isDistributed: mode == .distributed)
             defer { LogWriter.flush() }
-            try serve(properties, connectors: connectors, plugins: PluginRegistry(plugins))
+            try runUntilShutdown(
+                properties, connectors: connectors, plugins: PluginRegistry(plugins))
             return 0
         } catch {
             HostProcess.writeError("The worker cannot start. \(error)\n")
@@ -53,7 +54,7 @@ public enum ConnectWorker {
         }
     }
 
-    private static func serve(
+    private static func runUntilShutdown(
         _ properties: WorkerProperties, connectors: [(path: String, request: JSONValue)],
         plugins: PluginRegistry
     ) throws {

@@ -60,7 +60,7 @@ package final class DedicatedWorker: Sendable {
             log.warn("configurationWarning", ["message": warning])
         }
         let started = Promise<[DedicatedWorker]>()
-        let bound = servesREST ? try listen(first, workers: started, log: log) : nil
+        let bound = servesREST ? try startRESTServers(first, workers: started, log: log) : nil
         defer { for server in bound?.servers ?? [] { server.stop() } }
         let workers = try zip(specifications, properties).map { specification, properties in
             let logging = Logging(
@@ -90,15 +90,14 @@ package final class DedicatedWorker: Sendable {
     ) throws {
         self.specification = specification
         let host = RESTListener(scheme: "http", host: LocalHost.canonicalName, port: 0)
-        var herder = try properties.herder(advertising: listener ?? host)
+        var herder = try properties.herderConfiguration(advertising: listener ?? host)
         herder.cluster?.restPath = specification.restPath
         herder.workerID = "\(listener?.authority ?? host.host)/\(specification.name)"
         if listener == nil {
             herder.workerID += "/" + String(LinuxEntropy().next(), radix: 16)
             herder.cluster?.membership.url = HerderConfiguration.Cluster.noURL
         }
-        running = try RunningWorker(
-            properties, herder: herder, plugins: plugins, logging: logging)
+        running = try RunningWorker(properties, herder: herder, plugins: plugins, logging: logging)
         frontend = try RESTFrontend(running.api, http: running.http)
     }
 
@@ -120,7 +119,7 @@ package final class DedicatedWorker: Sendable {
         let ended = Promise<ConnectError?>()
         try SystemThread(name: "connect-flow") { [self] in
             var failure: ConnectError?
-            do { try serve(shutdown) } catch {
+            do { try runUntilShutdown(shutdown) } catch {
                 if !shutdown.isRequested {
                     failure = ConnectError(.failed, "\(specification.name): \(error)")
                 }
@@ -133,7 +132,7 @@ package final class DedicatedWorker: Sendable {
         return ended
     }
 
-    private func serve(_ shutdown: Interruption) throws {
+    private func runUntilShutdown(_ shutdown: Interruption) throws {
         try waitForCluster(shutdown)
         let clusterID = try running.start(shutdown)
         api.kafkaClusterID.withLock { $0 = clusterID }
@@ -191,20 +190,20 @@ package final class DedicatedWorker: Sendable {
 
     // MARK: REST
 
-    private static func listen(
+    private static func startRESTServers(
         _ properties: WorkerProperties, workers: Promise<[DedicatedWorker]>, log: Log
     ) throws -> (servers: [HTTPServer], advertised: RESTListener) {
         let bound = try RunningWorker.listen(properties, log: log) { request, _, respond in
             guard let workers = workers.wait(for: .zero) else {
                 return respond(RequestError(503, "The worker is still starting.").response)
             }
-            route(request, among: workers, respond)
+            routeToWorker(request, among: workers, respond)
         }
         return (bound.servers, try properties.advertisedListener(among: bound.listeners))
     }
 
     /// Serves the signed requests of other nodes (KIP-710), and the endpoints that reveal no settings.
-    private static func route(
+    private static func routeToWorker(
         _ request: HTTPRequest, among workers: [DedicatedWorker],
         _ respond: @escaping @Sendable (HTTPResponse) -> Void
     ) {

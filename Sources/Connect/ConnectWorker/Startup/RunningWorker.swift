@@ -40,7 +40,7 @@ final class RunningWorker: Sendable {
         }
         let advertised = try properties.advertisedListener(among: bound.listeners)
         try self.init(
-            properties, herder: properties.herder(advertising: advertised),
+            properties, herder: properties.herderConfiguration(advertising: advertised),
             listening: ("\(advertised.scheme)://\(advertised.authority)/", bound.servers),
             plugins: plugins, logging: logging)
         let handler = try RESTFrontend(api, http: http)
@@ -72,15 +72,13 @@ final class RunningWorker: Sendable {
             ? try OffsetStore(file: config[WorkerSetting.offsetsFile])
             : OffsetStore(
                 topic: .offsets(named: Identifier(config[WorkerSetting.offsetTopic]), config),
-                client: properties.client,
-                runtime: runtime, log: log)
+                client: properties.client, runtime: runtime, log: log)
         let threads = try (0..<min(HostProcess.processorCount, Self.clientThreadsMax)).map {
             try ClientThread(name: "connect-io-\($0)", warn: warn)
         }
         let worker = Worker(
             config: config, plugins: plugins, logging: logging,
-            cluster: herderConfiguration.cluster, offsets: offsets,
-            clientThreads: threads)
+            cluster: herderConfiguration.cluster, offsets: offsets, clientThreads: threads)
         let runner = ThreadPerTaskRunner(
             worker, on: runtime.loop, workerVersion: ConnectWorker.kafkaVersion)
         let herder = Herder(
@@ -159,7 +157,8 @@ final class RunningWorker: Sendable {
         while try !api.snapshot().isReady {
             guard SystemClock.monotonic() < deadline else {
                 throw ConnectError(
-                    .failed, "The worker could not join its group. The log shows the cause.")
+                    .failed,
+                    "The worker could not join its group. The worker's log shows the cause.")
             }
             interruption.wait(for: .milliseconds(20))
             try interruption.check()

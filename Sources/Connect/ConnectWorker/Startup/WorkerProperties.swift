@@ -13,10 +13,8 @@ struct WorkerProperties {
     /// The prefixes of settings that other tables define, or that have no meaning without a JVM.
     private static let otherPrefixes = [
         "key.converter.", "value.converter.", "header.converter.", "producer.", "consumer.",
-        "admin.", "config.",
-        "offset.storage.", "status.storage.", "listeners.https.", "ssl.", "sasl.",
-        "security.protocol", "plugin.",
-        "file.connector.", "inter.worker.", "metric",
+        "admin.", "config.", "offset.storage.", "status.storage.", "listeners.https.", "ssl.",
+        "sasl.", "security.protocol", "plugin.", "file.connector.", "inter.worker.", "metric",
     ]
 
     let config: Config
@@ -107,7 +105,9 @@ struct WorkerProperties {
             config[WorkerSetting.advertisedScheme]?.lowercased() ?? (hasHTTP ? "http" : "https")
         guard var listener = listeners.first(where: { $0.scheme == scheme }) else {
             throw ConnectError(
-                .config, "rest.advertised.listener is \(scheme), but listeners has no such entry.")
+                .config,
+                "rest.advertised.listener is \(scheme), but the setting 'listeners' has no \(scheme) URL."
+            )
         }
         let host = config[WorkerSetting.advertisedHost]
         if !host.isEmpty || listener.isWildcard {
@@ -117,9 +117,12 @@ struct WorkerProperties {
         return listener
     }
 
-    func herder(advertising listener: RESTListener) throws(ConnectError) -> HerderConfiguration {
+    func herderConfiguration(advertising listener: RESTListener) throws(ConnectError)
+        -> HerderConfiguration
+    {
         var herder = HerderConfiguration(
-            workerID: listener.authority, cluster: isDistributed ? try cluster(listener) : nil)
+            workerID: listener.authority,
+            cluster: isDistributed ? try clusterConfiguration(listener) : nil)
         herder.restartPolicy.backoff = config[WorkerSetting.restartBackoff]
         herder.restartPolicy.backoffMax = config[WorkerSetting.restartBackoffMax]
         let attempts = config[WorkerSetting.restartAttempts]
@@ -150,7 +153,7 @@ struct WorkerProperties {
         )
     }
 
-    private func cluster(_ listener: RESTListener) throws(ConnectError)
+    private func clusterConfiguration(_ listener: RESTListener) throws(ConnectError)
         -> HerderConfiguration.Cluster
     {
         let topics = try internalTopics()
@@ -163,8 +166,7 @@ struct WorkerProperties {
         membership.groupProtocol = config[WorkerSetting.groupProtocol]
         var cluster = HerderConfiguration.Cluster(
             groupID: Identifier(config[WorkerSetting.groupID]), client: client,
-            membership: membership,
-            configTopic: topics.config, statusTopic: topics.status)
+            membership: membership, configTopic: topics.config, statusTopic: topics.status)
         cluster.hasTransactionalLeader = config[WorkerSetting.exactlyOnce] != .disabled
         let lifetime = config[WorkerSetting.sessionKeyLifetime]
         cluster.sessionKeyLifetime = lifetime == .zero ? nil : lifetime

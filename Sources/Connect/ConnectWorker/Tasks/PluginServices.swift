@@ -71,7 +71,7 @@ final class PluginServices: ConnectorContext {
     /// Creates an instance of the connector, without starting it.
     func makeConnector() throws(ConnectError) -> any Connector {
         guard let type = setup.plugin.connectorType else {
-            preconditionFailure("The plug-in is not a connector.")
+            preconditionFailure("makeConnector requires a connector plug-in.")
         }
         return try type.init(
             config: setup.plugin.descriptor.config.parse(setup.settings.values), context: self)
@@ -95,11 +95,11 @@ final class PluginServices: ConnectorContext {
     /// Counts a retry, and shows its cause in the task's status.
     func countRetry(after error: ConnectError) {
         count(.retries)
-        showRetry(error)
+        showRetryCause(error)
     }
 
     /// Shows a retriable error in the task's status. Passing nil removes the error from the status.
-    func showRetry(_ error: ConnectError?) {
+    func showRetryCause(_ error: ConnectError?) {
         let cause = error?.description.masking(secrets).prefix(Self.retryCauseLengthMax)
         worker.metrics.setRetryCause(cause.map(String.init), of: job)
     }
@@ -118,11 +118,11 @@ extension Job {
 }
 
 /// A task context that delegates the methods common to sources and sinks to `PluginServices`.
-protocol ServicedTaskContext: TaskContext {
+protocol WorkerTaskContext: TaskContext {
     var services: PluginServices { get }
 }
 
-extension ServicedTaskContext {
+extension WorkerTaskContext {
     var connectorName: String { services.connectorName }
     var log: PluginLog { services.log }
     var interruption: Interruption { services.interruption }

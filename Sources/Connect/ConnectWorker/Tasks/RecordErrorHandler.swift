@@ -37,8 +37,7 @@ final class RecordErrorHandler {
         let clients = services.setup.clients
         let producer = TaskProducer(
             try clients.client(.producer, id: "connector-dlq-producer-\(services.job)"),
-            try clients.producer(),
-            runtime: services.worker.nextRuntime())
+            try clients.producer(), runtime: services.worker.nextRuntime())
         deadLetters = (topic.name, producer)
     }
 
@@ -99,8 +98,7 @@ final class RecordErrorHandler {
             throw ConnectError(
                 failure.error.kind == .data ? .fatal : failure.error.kind,
                 "\(step) failed for \(place): \(failure.error)",
-                remedy: failure.error.isRetriable || failure.error.kind == .fatal ? nil : remedy
-            )
+                remedy: failure.error.isRetriable || failure.error.kind == .fatal ? nil : remedy)
         }
         services.count(.skipped)
         if !hasReporter { services.warn("recordSkipped", failure.error) }
@@ -109,13 +107,13 @@ final class RecordErrorHandler {
     /// Blocks until the dead-letter topic has all reported records. Returns false after `timeout`.
     func flush(within timeout: Duration) throws(ConnectError) -> Bool {
         guard let producer = deadLetters?.producer else { return true }
-        return try countingFailure { () throws(ConnectError) in
+        return try countingDeadLetterFailure { () throws(ConnectError) in
             try producer.waitUntilAcknowledged(for: timeout)
         }
     }
 
-    private func countingFailure(_ wait: () throws(ConnectError) -> Bool) throws(ConnectError)
-        -> Bool
+    private func countingDeadLetterFailure(_ wait: () throws(ConnectError) -> Bool)
+        throws(ConnectError) -> Bool
     {
         do { return try wait() } catch {
             services.count(.deadLetterFailures)
@@ -138,8 +136,7 @@ final class RecordErrorHandler {
                 "offset": String(record.offset.rawValue), "connector.name": services.job.connector,
                 "task.id": String(services.job.task ?? 0), "stage": failure.stage.rawValue,
                 "class.name": failure.className,
-                "exception.class.name": failure.error.javaClassName,
-                "exception.message": message,
+                "exception.class.name": failure.error.javaClassName, "exception.message": message,
                 "exception.stacktrace": "\(failure.error.javaClassName): \(message)",
             ]
             letter.headers += context.map {
@@ -151,7 +148,7 @@ final class RecordErrorHandler {
         func hasCapacity() throws(ConnectError) -> Bool {
             try producer.waitForCapacity(for: .milliseconds(200))
         }
-        while try !countingFailure(hasCapacity) {
+        while try !countingDeadLetterFailure(hasCapacity) {
             try services.interruption.check()
         }
         producer.submit([letter])

@@ -137,7 +137,7 @@ final class RecordPipeline {
                 SharedBytes($0)
             }
         } catch {
-            throw failure(at: stage, error)
+            throw converterFailure(at: stage, error)
         }
         return encoded
     }
@@ -182,12 +182,14 @@ final class RecordPipeline {
                             field.value?.array, key: name, topic: topic)))
             }
         } catch {
-            throw failure(at: stage, error)
+            throw converterFailure(at: stage, error)
         }
         return record
     }
 
-    private func failure(at stage: RecordFailure.Stage, _ error: ConnectError) -> RecordFailure {
+    private func converterFailure(at stage: RecordFailure.Stage, _ error: ConnectError)
+        -> RecordFailure
+    {
         let name =
             stage == .keyConverter ? key.name : stage == .valueConverter ? value.name : header.name
         return RecordFailure(stage: stage, className: name, error: error)

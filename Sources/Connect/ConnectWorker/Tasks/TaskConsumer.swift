@@ -4,7 +4,7 @@ package import Model
 internal import Ports
 private import Synchronization
 
-/// The blocking face of `LoopConsumer`, for a task's thread. Calls take effect in the order in which they are made.
+/// A blocking wrapper of `LoopConsumer` for a task's thread. Calls take effect in the order in which they are made.
 package final class TaskConsumer: Sendable {
     package enum Event: Sendable {
         /// Fetched data, which is empty after a timeout.
@@ -16,7 +16,7 @@ package final class TaskConsumer: Sendable {
 
     /// The events that the task has not received. Both lists are short: the group waits for the task, and notices
     /// arrive only during a poll.
-    private final class Inbox: Sendable {
+    private final class PendingEvents: Sendable {
         let rebalances = Mutex<[RebalanceEvent]>([])
         let notices = Mutex<[ConsumerNotice]>([])
     }
@@ -25,14 +25,13 @@ package final class TaskConsumer: Sendable {
     private static let pollBytesMax = 1 << 20
 
     private let base: LoopBound<LoopConsumer>
-    private let inbox = Inbox()
+    private let inbox = PendingEvents()
 
     package init(
         _ client: ClientConfiguration, _ settings: ConsumerConfiguration, runtime: ClientRuntime
     ) {
         let consumer = LoopConsumer(client, consumer: settings, runtime: runtime) {
-            [inbox] notice in
-            inbox.notices.withLock { $0.append(notice) }
+            [inbox] notice in inbox.notices.withLock { $0.append(notice) }
         }
         consumer.onRebalance = { [inbox, weak consumer] event in
             inbox.rebalances.withLock { $0.append(event) }
@@ -56,7 +55,7 @@ package final class TaskConsumer: Sendable {
     /// Returns the offset after the data that `poll` has returned, or nil if it is not known yet.
     package func position(of partition: TopicPartition) throws(ConnectError) -> Offset? {
         try base.promise(of: Offset?.self) { $1($0.position(of: partition)) }
-            .value("read its position", nil)
+            .value("read the consumer's position", nil)
     }
 
     /// Returns the next event. If `takesRecords` is false, the poll only keeps the group membership alive.
@@ -76,7 +75,7 @@ package final class TaskConsumer: Sendable {
         // An interruption completes the poll instead of abandoning it, because the poll may have taken records.
         let interrupt: @Sendable () -> Void = { [base] in base.post { $0.endPoll() } }
         let result = try interruption.withHandler(interrupt) { () throws(ConnectError) in
-            try promise.value("poll", nil)
+            try promise.value("poll the consumer", nil)
         }
         for notice in inbox.notices.withLock({ exchange(&$0, with: []) }) { onNotice(notice) }
         switch result {
@@ -112,7 +111,7 @@ package final class TaskConsumer: Sendable {
         base.post { $0.commit(offsets, within: timeout, then: then) }
     }
 
-    /// Leaves the group, for at most `timeout`, and closes the consumer.
+    /// Leaves the group and closes the consumer. This method blocks for at most `timeout`.
     package func close(within timeout: Duration) {
         let closed = base.promise(of: Bool.self) { consumer, done in
             consumer.setWaitsForRebalanceListener(false)

@@ -15,7 +15,7 @@ package final class TaskProducer: Sendable {
     struct Options {
         /// Whether `takeReceipts` returns a receipt for each record.
         var keepsReceipts = false
-        /// If it is set, records that Kafka rejects individually are skipped, and it receives the error.
+        /// If this handler is set, the producer skips each record that Kafka rejects, and passes the error here.
         var onSkipped: (@Sendable (ClientError) -> Void)?
     }
 
@@ -31,13 +31,13 @@ package final class TaskProducer: Sendable {
     }
 
     private let state = ConditionMonitor(State())
-    private let appender: LoopBound<Appender>
+    private let appender: LoopBound<RecordAppender>
 
     package init(
         _ client: ClientConfiguration, _ settings: ProducerConfiguration, runtime: ClientRuntime
     ) {
         let producer = LoopProducer(client, producer: settings, runtime: runtime)
-        appender = LoopBound(Appender(producer, state), on: runtime.loop)
+        appender = LoopBound(RecordAppender(producer, state), on: runtime.loop)
     }
 
     func setOptions(_ options: Options) { state.withLock { $0.options = options } }
@@ -47,7 +47,7 @@ package final class TaskProducer: Sendable {
 
     var unacknowledgedCount: Int { state.withLock { $0.batches.unacknowledgedCount } }
 
-    /// How long Kafka has acknowledged none of the submitted records.
+    /// The time since Kafka last acknowledged a record, or zero if no record is waiting.
     var stallTime: Duration {
         state.withLock { $0.batches.isEmpty ? .zero : SystemClock.monotonic() - $0.lastProgress }
     }
@@ -106,7 +106,7 @@ package final class TaskProducer: Sendable {
 }
 
 /// The part of a `TaskProducer` that is confined to the event loop.
-private final class Appender {
+private final class RecordAppender {
     let producer: LoopProducer
     private let state: ConditionMonitor<TaskProducer.State>
 
@@ -117,11 +117,11 @@ private final class Appender {
         (self.producer, self.state) = (producer, state)
         // Records wait for buffer space for as long as they may wait for Kafka.
         producer.queueTimeout = .milliseconds(Int32.max)
-        producer.onDelivery = { [weak self] in self?.delivered($0) }
+        producer.onDelivery = { [weak self] in self?.handleDelivery($0) }
     }
 
     func beginTransaction() {
-        do { try producer.beginTransaction() } catch { failed([], error) }
+        do { try producer.beginTransaction() } catch { handleFailure([], error) }
     }
 
     func append(_ records: [ProducerRecord]) {
@@ -132,9 +132,9 @@ private final class Appender {
         producer.whenBuffered { [state] in state.changeAndWakeAll { $0.backlog -= 1 } }
     }
 
-    private func delivered(_ report: DeliveryReport) {
+    private func handleDelivery(_ report: DeliveryReport) {
         switch report.outcome {
-        case .failed(let error): failed(report.tokens, error)
+        case .failed(let error): handleFailure(report.tokens, error)
         case .written(let base, _):
             state.changeAndWakeAll { state in
                 state.batches.acknowledge(report.tokens)
@@ -150,7 +150,7 @@ private final class Appender {
         }
     }
 
-    private func failed(_ tokens: [UInt64], _ error: ClientError) {
+    private func handleFailure(_ tokens: [UInt64], _ error: ClientError) {
         guard !hasFailed else { return }
         state.changeAndWakeAll { state in
             // An error for a batch of several records does not show which of them is invalid.

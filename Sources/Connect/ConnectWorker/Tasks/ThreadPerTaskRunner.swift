@@ -42,11 +42,11 @@ final class ThreadPerTaskRunner: ConnectorAndTaskRunner {
         do {
             try SystemThread(name: spec.job.isTask ? "connect-task" : "connector") { [worker] in
                 Signals.blockBrokenPipesOnCurrentThread()
-                let failure = Self.execute(control, worker)
-                runner.post { $0.ended(run, failure) }
+                let failure = Self.runOnCurrentThread(control, worker)
+                runner.post { $0.handleRunEnd(run, failure) }
             }.detach()
         } catch {
-            ended(
+            handleRunEnd(
                 run,
                 ConnectorOrTaskFailure(
                     trace: "The worker could not start a thread: \(error)", isRestartable: true))
@@ -63,7 +63,7 @@ final class ThreadPerTaskRunner: ConnectorAndTaskRunner {
             worker.log.error(
                 "stopTimedOut", ["job": run.job, "task.shutdown.graceful.timeout.ms": timeout])
             control.abandon()
-            ended(run, nil)
+            handleRunEnd(run, nil)
         }
     }
 
@@ -80,7 +80,7 @@ final class ThreadPerTaskRunner: ConnectorAndTaskRunner {
         }
     }
 
-    private func ended(_ run: RunID, _ failure: ConnectorOrTaskFailure?) {
+    private func handleRunEnd(_ run: RunID, _ failure: ConnectorOrTaskFailure?) {
         guard let control = runs.removeValue(forKey: run), let herder else { return }
         var fields = run.job.logFields
         if let failure {
@@ -101,7 +101,7 @@ final class ThreadPerTaskRunner: ConnectorAndTaskRunner {
     private static let traceLengthMax = 16_000
 
     /// Runs a connector or task on the calling thread until it is stopped or fails.
-    private static func execute(_ control: TaskThreadControl, _ worker: Worker)
+    private static func runOnCurrentThread(_ control: TaskThreadControl, _ worker: Worker)
         -> ConnectorOrTaskFailure?
     {
         var secrets: [String] = []

@@ -27,14 +27,16 @@ struct WorkerConnector {
         while true {
             let delay = try connector.refresh()
             if exchange(&services.isReconfigurationRequested, with: false) {
-                let tasks = try tasks(of: connector)
+                let tasks = try generateTaskSettings(of: connector)
                 control.herder.post { [id = control.id] in $0.runGeneratedTasks(id, tasks) }
             }
             repeat { try services.sleep(for: delay ?? .hours(24)) } while delay == nil
         }
     }
 
-    private func tasks(of connector: any Connector) throws(ConnectError) -> [JobSettings] {
+    private func generateTaskSettings(of connector: any Connector) throws(ConnectError)
+        -> [JobSettings]
+    {
         let (setup, tasksMax) = (services.setup, services.setup.config[ConnectorSetting.tasksMax])
         let tasks = try connector.taskConfigs(maxTasks: tasksMax)
         let limit = services.worker.config[WorkerSetting.tasksLimit]
@@ -50,7 +52,7 @@ struct WorkerConnector {
         guard tasks.count <= tasksMax || !setup.config[ConnectorSetting.enforcesTasksMax] else {
             throw ConnectError(
                 .config,
-                "The connector generated \(tasks.count) tasks, but the limit is \(tasksMax).",
+                "The connector generated \(tasks.count) tasks, but tasks.max is \(tasksMax).",
                 remedy: "Increase tasks.max.")
         }
         var additions = ["task.class": type(of: connector).taskClassName]

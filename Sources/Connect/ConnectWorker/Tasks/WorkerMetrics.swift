@@ -95,7 +95,7 @@ final class WorkerMetrics: Sendable {
         private var state: (value: ConnectorOrTaskStatus.State, since: Instant)?
         private var timeInState: [ConnectorOrTaskStatus.State: Duration] = [:]
 
-        fileprivate mutating func enter(_ next: ConnectorOrTaskStatus.State, now: Instant) {
+        fileprivate mutating func enterState(_ next: ConnectorOrTaskStatus.State, now: Instant) {
             if let state { timeInState[state.value, default: .zero] += now - state.since }
             state = (next, now)
         }
@@ -103,7 +103,7 @@ final class WorkerMetrics: Sendable {
         /// Returns the fraction of the time since its first start that the task has spent in a state.
         func ratio(of wanted: ConnectorOrTaskStatus.State, now: Instant) -> Double {
             var copy = self
-            copy.enter(wanted, now: now)
+            copy.enterState(wanted, now: now)
             let total = copy.timeInState.values.reduce(Duration.zero, +)
             return total > .zero ? (copy.timeInState[wanted] ?? .zero) / total : 0
         }
@@ -119,7 +119,7 @@ final class WorkerMetrics: Sendable {
     private let startups = Mutex<[Startup: Int]>([:])
 
     func add(_ amount: Int, to counter: TaskCounter, of job: Job) {
-        update(job) { task in
+        updateMetrics(job) { task in
             var entry = task.counters[counter] ?? (0, SampleWindow())
             entry.total &+= amount
             entry.recent.record(Double(amount), now: SystemClock.monotonic())
@@ -128,30 +128,30 @@ final class WorkerMetrics: Sendable {
     }
 
     func record(_ value: Double, in statistic: TaskStatistic, of job: Job) {
-        update(job) {
+        updateMetrics(job) {
             $0.statistics[statistic, default: SampleWindow()].record(
                 value, now: SystemClock.monotonic())
         }
     }
 
     func set(_ gauge: TaskGauge, to value: Int, of job: Job) {
-        update(job) { $0.gauges[gauge] = value }
+        updateMetrics(job) { $0.gauges[gauge] = value }
     }
 
     func setState(_ state: ConnectorOrTaskStatus.State, of job: Job) {
-        update(job) { $0.enter(state, now: SystemClock.monotonic()) }
+        updateMetrics(job) { $0.enterState(state, now: SystemClock.monotonic()) }
     }
 
     func setProgress(_ progress: TaskProgress?, of job: Job) {
-        update(job) { $0.activity.progress = progress }
+        updateMetrics(job) { $0.activity.progress = progress }
     }
 
     func setWarnings(_ warnings: [String], of job: Job) {
-        update(job) { $0.activity.warnings = warnings }
+        updateMetrics(job) { $0.activity.warnings = warnings }
     }
 
     func setRetryCause(_ cause: String?, of job: Job) {
-        update(job) { $0.activity.retryCause = cause }
+        updateMetrics(job) { $0.activity.retryCause = cause }
     }
 
     func countStartup(of job: Job, succeeded: Bool) {
@@ -160,8 +160,8 @@ final class WorkerMetrics: Sendable {
 
     /// Clears the activity and the gauges of a task that has ended. The task's counters remain.
     func runEnded(of job: Job) {
-        update(job) { task in
-            task.enter(.unassigned, now: SystemClock.monotonic())
+        updateMetrics(job) { task in
+            task.enterState(.unassigned, now: SystemClock.monotonic())
             task.activity = TaskActivity()
             task.gauges = task.gauges.filter { $0.key == .lastError }
         }
@@ -173,7 +173,7 @@ final class WorkerMetrics: Sendable {
     var snapshot: [Job: TaskMetrics] { tasks.withLock { $0 } }
     var startupCounts: [Startup: Int] { startups.withLock { $0 } }
 
-    private func update(_ job: Job, _ change: (inout TaskMetrics) -> Void) {
+    private func updateMetrics(_ job: Job, _ change: (inout TaskMetrics) -> Void) {
         tasks.withLock { change(&$0[job, default: TaskMetrics()]) }
     }
 }

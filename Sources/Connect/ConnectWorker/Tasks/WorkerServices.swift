@@ -59,7 +59,7 @@ extension PluginServices: WorkerServices {
 extension PluginContext {
     /// Returns the additional services. Throws if the context does not belong to a worker.
     package func workerServices() throws(ConnectError) -> any WorkerServices {
-        if let services = (self as? any ServicedTaskContext)?.services ?? self as? PluginServices {
+        if let services = (self as? any WorkerTaskContext)?.services ?? self as? PluginServices {
             return services
         }
         throw ConnectError(

@@ -8,7 +8,7 @@ internal import Telemetry
 
 /// The driver of a sink task, which performs the steps of a `SinkTaskStateMachine` on the task's thread. The driver is
 /// also the task's context.
-final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordReporter {
+final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordReporter {
     let services: PluginServices
     private let control: TaskThreadControl
     private let consumer: TaskConsumer
@@ -72,7 +72,7 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
             services.set(.partitions, to: assignment.count)
             services.set(.uncommitted, to: Int(stateMachine.uncommittedCount))
         case .poll(let timeout, let takesRecords):
-            try poll(for: timeout, takesRecords: takesRecords)
+            try pollConsumer(for: timeout, takesRecords: takesRecords)
         case .open(let partitions): try task.open(partitions)
         case .close(let partitions): try task.close(partitions)
         case .finishRebalance: consumer.finishRebalance()
@@ -82,8 +82,8 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
                     uniqueKeysWithValues: offsets.map { (TopicPartition($0), Offset($1)) }))
         case .setPaused(let partitions, let isPaused):
             consumer.setPaused(partitions.map(TopicPartition.init), isPaused)
-        case .convert(let records): stateMachine.converted(try convert(records))
-        case .put(let records): try put(records, task)
+        case .convert(let records): stateMachine.converted(try convertRecords(records))
+        case .put(let records): try putRecords(records, task)
         case .preCommit(let current):
             commitStart = SystemClock.monotonic()
             do { stateMachine.preCommitted(try task.preCommit(current)) } catch {
@@ -95,7 +95,7 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
             services.count(.commitFailures)
             throw ConnectError(.retriable, "The dead-letter topic is unavailable.")
         case .commit(let offsets, let waitsForResponse):
-            commit(offsets, waitsForResponse: waitsForResponse)
+            commitOffsets(offsets, waitsForResponse: waitsForResponse)
         case .sleep(let delay): control.interruption.wait(for: delay)
         case .warn(let event, let error): services.warn(event, error)
         case .finish: break
@@ -121,11 +121,11 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
     func report(_ record: SinkRecord, error: ConnectError) throws(ConnectError) {
         let failure = RecordFailure(
             stage: .put, className: services.setup.plugin.descriptor.className, error: error)
-        try errors.report(failure, of: .sink(original(of: record)))
+        try errors.report(failure, of: .sink(consumedRecord(of: record)))
     }
 
     /// Returns the record as it was consumed. A record of an earlier `put` is serialized again instead.
-    private func original(of record: SinkRecord) throws(ConnectError) -> ConsumerRecord {
+    private func consumedRecord(of record: SinkRecord) throws(ConnectError) -> ConsumerRecord {
         let (partition, offset) = (TopicPartition(record.origin), Offset(record.offset))
         if let found = stateMachine.batch.first(where: {
             $0.offset == offset && $0.partition == partition
@@ -146,11 +146,11 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
 
     // MARK: The consumer
 
-    private func poll(for timeout: Duration, takesRecords: Bool) throws(ConnectError) {
+    private func pollConsumer(for timeout: Duration, takesRecords: Bool) throws(ConnectError) {
         let event = try consumer.poll(
-            for: timeout, takesRecords: takesRecords, control.interruption, onNotice: handle)
+            for: timeout, takesRecords: takesRecords, control.interruption, onNotice: handleNotice)
         switch event {
-        case .chunks(let chunks): for chunk in chunks { try append(chunk) }
+        case .chunks(let chunks): for chunk in chunks { try acceptChunk(chunk) }
         case .rebalance(let event): stateMachine.rebalanced(event)
         case .failed(let error):
             guard error.isRetriable else { throw .failed("consume from Kafka", error) }
@@ -158,7 +158,7 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
         }
     }
 
-    private func append(_ chunk: FetchedChunk) throws(ConnectError) {
+    private func acceptChunk(_ chunk: FetchedChunk) throws(ConnectError) {
         let (partition, first) = (SinkPartition(chunk.partition), chunk.firstOffset.rawValue)
         var records: [ConsumerRecord] = []
         do { try chunk.forEachRecord { records.append($0) } } catch {
@@ -172,14 +172,14 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
         }
     }
 
-    private func handle(_ notice: ConsumerNotice) {
+    private func handleNotice(_ notice: ConsumerNotice) {
         notice.log(as: "sink", to: services.log)
         guard case .topicRecreated(let partition, _, _) = notice else { return }
         // The offsets of the deleted topic must not be committed for the new topic.
         stateMachine.forgetPositions(of: [SinkPartition(partition)])
     }
 
-    private func commit(_ offsets: SinkTaskStateMachine.Offsets, waitsForResponse: Bool) {
+    private func commitOffsets(_ offsets: SinkTaskStateMachine.Offsets, waitsForResponse: Bool) {
         let committed = offsets.map { (TopicPartition($0), CommittedOffset(Offset($1))) }
         let done = Promise<Bool>()
         consumer.commit(Dictionary(uniqueKeysWithValues: committed), within: commitTimeout) {
@@ -201,7 +201,7 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
 
     // MARK: Records
 
-    private func convert(_ records: [ConsumerRecord]) throws(ConnectError) -> [SinkRecord] {
+    private func convertRecords(_ records: [ConsumerRecord]) throws(ConnectError) -> [SinkRecord] {
         services.count(.read, records.count)
         var converted: [SinkRecord] = []
         let isStopping: @Sendable () -> Bool = { [control] in control.interruption.isRequested }
@@ -218,13 +218,13 @@ final class WorkerSinkTask: SinkTaskContext, ServicedTaskContext, ErrantRecordRe
         return converted
     }
 
-    private func put(_ records: [SinkRecord], _ task: any SinkTask) throws(ConnectError) {
+    private func putRecords(_ records: [SinkRecord], _ task: any SinkTask) throws(ConnectError) {
         let start = services.uptime
         do { try task.put(records) } catch {
             if error.isRetriable { services.countRetry(after: error) }
             throw error
         }
-        services.showRetry(nil)
+        services.showRetryCause(nil)
         services.count(.sent, records.count)
         guard !records.isEmpty else { return }
         services.record(.putTime, since: start)

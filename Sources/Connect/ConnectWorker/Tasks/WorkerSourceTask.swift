@@ -9,7 +9,7 @@ internal import Telemetry
 
 /// The driver of a source task, which performs the steps of a `SourceTaskStateMachine` on the task's thread. The driver
 /// is also the task's context.
-final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, TransactionContext {
+final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionContext {
     private static let keepAliveInterval = Duration.seconds(1)
     private static let stallTimeout = Duration.seconds(30)
     /// The size in bytes of the encoded records that are submitted at once. With their schemas, the records of one poll
@@ -68,7 +68,7 @@ final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, Transactio
             let step = stateMachine.nextStep(control.stopSignals, now: SystemClock.monotonic())
             if case .finish(let failure) = step { if let failure { throw failure } else { return } }
             do {
-                if step == .startTask { try start(type, config) } else { try perform(step) }
+                if step == .startTask { try startTask(type, config) } else { try perform(step) }
                 stateMachine.stepEnded(nil)
             } catch {
                 stateMachine.stepEnded(error)
@@ -98,17 +98,17 @@ final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, Transactio
                 now: SystemClock.monotonic())
             warnIfStalled()
             services.set(.unacknowledged, to: producer.unacknowledgedCount)
-        case .poll: if try hasCapacity() { try poll() }
+        case .poll: if try waitForProducerCapacity() { try pollTask() }
         case .waitWhilePaused(let timeout):
-            if try hasCapacity() { try keepAlive() }
+            if try waitForProducerCapacity() { try keepAlive() }
             control.waitWhilePaused(for: timeout)
         case .sleep(let delay): interruption.wait(for: delay)
-        case .convert(let records): try convertPrefix(of: records)
+        case .convert(let records): try convertNextBatch(of: records)
         case .submit(let offsets):
             transactionSize += batch.count
             producer.submit(exchange(&batch, with: []), offsets: offsets)
         case .waitForCapacity:
-            while !interruption.isRequested, try !hasCapacity() { warnIfStalled() }
+            while !interruption.isRequested, try !waitForProducerCapacity() { warnIfStalled() }
         case .confirmRecords(let wereAborted): try confirmRecords(wereAborted: wereAborted)
         case .collectCommittableOffsets:
             stateMachine.offsetsBecameCommittable(producer.takeCommittable())
@@ -117,14 +117,14 @@ final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, Transactio
                 services.count(.commitFailures)
                 throw error
             }
-        case .confirmOffsets(let offsets): try confirm(offsets)
+        case .confirmOffsets(let offsets): try confirmOffsets(offsets)
         case .beginTransaction:
             transactionSize = 0
             producer.beginTransaction()
         case .submitOffsets(let offsets): try submitInTransaction(offsets)
         case .flush:
             while try !producer.waitUntilAcknowledged(for: Self.keepAliveInterval) {
-                try keepWaiting()
+                try keepAliveUnlessAbandoned()
             }
         case .commitTransaction:
             try endTransaction(.commit)
@@ -133,7 +133,7 @@ final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, Transactio
         case .flushOnShutdown: _ = try producer.waitUntilAcknowledged(for: shutdownStepTimeout)
         case .abortOnShutdown:
             try producer.perform(.abort).check(
-                "abort its transaction", within: shutdownStepTimeout, nil)
+                "abort the transaction", within: shutdownStepTimeout, nil)
         case .warn(let event, let error): services.warn(event, error)
         case .startTask, .finish: break
         }
@@ -144,7 +144,8 @@ final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, Transactio
         min(flushTimeout, services.worker.config[WorkerSetting.shutdownTimeout] / 2)
     }
 
-    private func start(_ type: any SourceConnector.Type, _ config: Config) throws(ConnectError) {
+    private func startTask(_ type: any SourceConnector.Type, _ config: Config) throws(ConnectError)
+    {
         // Reading the offsets now also loads the keys under which a Java worker has stored them.
         _ = try services.storedOffsets().read(control.interruption)
         let task = try type.makeTask(config: config, context: self)
@@ -185,23 +186,23 @@ final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, Transactio
 
     // MARK: Records
 
-    private func poll() throws(ConnectError) {
+    private func pollTask() throws(ConnectError) {
         let start = services.uptime
         let records: [SourceRecord]
         do { records = try task?.poll() ?? [] } catch {
             if error.isRetriable { services.countRetry(after: error) }
             throw error
         }
-        services.showRetry(stall)
+        services.showRetryCause(stall)
         stateMachine.polled(records, now: SystemClock.monotonic())
         guard !records.isEmpty else { return }
         services.record(.pollTime, since: start)
         services.record(.batchSize, records.count)
     }
 
-    /// Waits briefly until the producer can accept more records. After a timeout, it keeps the task's connections
-    /// alive.
-    private func hasCapacity() throws(ConnectError) -> Bool {
+    /// Waits briefly until the producer can accept more records. After a timeout, this method calls the task's
+    /// `keepAlive` and returns false.
+    private func waitForProducerCapacity() throws(ConnectError) -> Bool {
         if try producer.waitForCapacity(for: Self.keepAliveInterval) { return true }
         try keepAlive()
         return false
@@ -211,7 +212,7 @@ final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, Transactio
     /// is no other sign of a missing topic.
     private func warnIfStalled() {
         guard producer.stallTime > Self.stallTimeout else {
-            if stall.take() != nil { services.showRetry(nil) }
+            if stall.take() != nil { services.showRetryCause(nil) }
             return
         }
         let cause = ConnectError(
@@ -219,7 +220,7 @@ final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, Transactio
             "Kafka has acknowledged no record for more than \(Self.stallTimeout.components.seconds) s.",
             remedy: "Check that the brokers are available and that the task's topics exist.")
         stall = cause
-        services.showRetry(cause)
+        services.showRetryCause(cause)
         services.warn("produceStalled", cause)
     }
 
@@ -231,18 +232,18 @@ final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, Transactio
     }
 
     /// Converts the first records into `batch`, until their size reaches `submissionBytesMax`.
-    private func convertPrefix(of records: ArraySlice<SourceRecord>) throws(ConnectError) {
+    private func convertNextBatch(of records: ArraySlice<SourceRecord>) throws(ConnectError) {
         batch.reserveCapacity(records.count)
         let firstToken = producer.nextToken
         var (count, bytes) = (0, 0)
         for source in records {
             guard bytes < Self.submissionBytesMax else { break }
             count += 1
-            guard let record = source.record, let encoded = try convert(record) else {
+            guard let record = source.record, let encoded = try convertRecord(record) else {
                 if unconfirmedRecords != nil { try task?.commitRecord(source, position: nil) }
                 continue
             }
-            if encoded.topic != lastTopic { try prepare(topic: encoded.topic) }
+            if encoded.topic != lastTopic { try prepareTopic(topic: encoded.topic) }
             unconfirmedRecords?[firstToken + UInt64(batch.count)] = source
             batch.append(encoded)
             bytes += (encoded.key?.count ?? 0) + (encoded.value?.count ?? 0)
@@ -252,7 +253,7 @@ final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, Transactio
         services.count(.written, batch.count)
     }
 
-    private func convert(_ record: ConnectRecord) throws(ConnectError) -> ProducerRecord? {
+    private func convertRecord(_ record: ConnectRecord) throws(ConnectError) -> ProducerRecord? {
         try errors.process(.source(topic: record.topic)) { () throws(RecordFailure) in
             guard let transformed = try pipeline.transform(record) else { return nil }
             guard transformed.topic == lastTopic?.text || TopicName.isValid(transformed.topic)
@@ -266,7 +267,7 @@ final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, Transactio
     }
 
     /// Creates and tracks a topic before the task first writes to it.
-    private func prepare(topic: Identifier) throws(ConnectError) {
+    private func prepareTopic(topic: Identifier) throws(ConnectError) {
         lastTopic = topic
         guard knownTopics.insert(topic.text).inserted else { return }
         let worker = services.worker
@@ -290,7 +291,7 @@ final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, Transactio
         }
     }
 
-    private func confirm(_ offsets: SourceTaskStateMachine.Offsets) throws(ConnectError) {
+    private func confirmOffsets(_ offsets: SourceTaskStateMachine.Offsets) throws(ConnectError) {
         if stateMachine.boundary != nil {
             try services.storedOffsets().copyToSharedStore(offsets, within: flushTimeout)
         }
@@ -313,17 +314,17 @@ final class WorkerSourceTask: SourceTaskContext, ServicedTaskContext, Transactio
         let ended = producer.perform(operation)
         while true {
             guard let outcome = ended.wait(for: Self.keepAliveInterval) else {
-                try keepWaiting()
+                try keepAliveUnlessAbandoned()
                 continue
             }
             guard let error = outcome else { return }
             services.count(.commitFailures)
-            throw .failed("end its transaction", error)
+            throw .failed("end the task's transaction", error)
         }
     }
 
-    /// Runs between the waits for a transaction. A task that is stopping keeps waiting until it is abandoned.
-    private func keepWaiting() throws(ConnectError) {
+    /// Keeps the task alive while a transaction is pending. Throws if the worker has abandoned the task.
+    private func keepAliveUnlessAbandoned() throws(ConnectError) {
         if control.stopSignals.isAbandoned { throw .interrupted }
         warnIfStalled()
         try keepAlive()

@@ -136,16 +136,16 @@ final class SimulatedWorker: ConnectorAndTaskRunner, HTTPTransport, @unchecked S
             return herder.runGeneratedTasks(run, Self.tasks(for: spec.connectorSettings))
         }
         herder.prepareExactlyOnceTask(spec) { [self] error in
-            guard proceeds(run, after: error) else { return }
+            guard mayContinue(run, after: error) else { return }
             var configuration = ProducerConfiguration()
             configuration.transactionalID = settings.transactionalID(of: spec.job)
             let producer = LoopProducer(
                 host.configuration, producer: configuration, runtime: host.runtime)
             runs[run]?.producer = producer
             producer.perform(.initialize) { [self] error in
-                guard proceeds(run, after: error) else { return }
+                guard mayContinue(run, after: error) else { return }
                 herder.checkTaskIsCurrent(spec) { [self] error in
-                    guard proceeds(run, after: error) else { return }
+                    guard mayContinue(run, after: error) else { return }
                     herder.runChangedState(run, isPaused: false)
                     cluster.writingGenerations.merge(
                         [spec.job.connector: spec.version], uniquingKeysWith: max)
@@ -162,11 +162,11 @@ final class SimulatedWorker: ConnectorAndTaskRunner, HTTPTransport, @unchecked S
             try producer.beginTransaction()
             _ = try producer.tryAppend(ProducerRecord(topic: "data", value: .empty), token: 0)
         } catch {
-            _ = proceeds(run, after: error)
+            _ = mayContinue(run, after: error)
             return
         }
         producer.perform(.commit) { [self] error in
-            guard proceeds(run, after: error) else { return }
+            guard mayContinue(run, after: error) else { return }
             if isSuperseded {
                 cluster.violations.append("\(spec.job) committed after its successor had started")
             }
@@ -177,12 +177,12 @@ final class SimulatedWorker: ConnectorAndTaskRunner, HTTPTransport, @unchecked S
     }
 
     /// Fails the run if there is an error. Returns whether it is still running.
-    private func proceeds(_ run: RunID, after error: (any Error)?) -> Bool {
-        if let error { end(run, ConnectorOrTaskFailure(trace: "\(error)", isRestartable: true)) }
+    private func mayContinue(_ run: RunID, after error: (any Error)?) -> Bool {
+        if let error { endRun(run, ConnectorOrTaskFailure(trace: "\(error)", isRestartable: true)) }
         return runs[run] != nil
     }
 
-    private func end(_ run: RunID, _ failure: ConnectorOrTaskFailure?) {
+    private func endRun(_ run: RunID, _ failure: ConnectorOrTaskFailure?) {
         guard let ended = runs.removeValue(forKey: run) else { return }
         herder.runEnded(run, failure)
         // Every other stopped task leaves a zombie producer behind, which only fencing can stop.
@@ -207,7 +207,7 @@ final class SimulatedWorker: ConnectorAndTaskRunner, HTTPTransport, @unchecked S
 
     func stop(_ run: RunID) {
         loop.scheduleTimer(at: loop.now + .milliseconds(cluster.kafka.randomInt(1...300))) {
-            self.end(run, nil)
+            self.endRun(run, nil)
         }
     }
 

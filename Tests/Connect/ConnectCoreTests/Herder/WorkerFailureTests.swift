@@ -7,7 +7,9 @@ import Testing
 
 @Suite("Connect workers under failures")
 struct WorkerFailureTests {
-    private func begin(seed: UInt64, sessionTimeout: Duration) throws -> SimulatedConnectCluster {
+    private func startCluster(seed: UInt64, sessionTimeout: Duration) throws
+        -> SimulatedConnectCluster
+    {
         let cluster = SimulatedConnectCluster(seed: seed)
         cluster.sessionTimeout = sessionTimeout
         try #require(cluster.kafka.waitUntilAllServing(within: .seconds(10)))
@@ -45,7 +47,7 @@ struct WorkerFailureTests {
 
     @Test(arguments: [true, false])
     func `the tasks of a dead worker run elsewhere within fifteen seconds`(isLeader: Bool) throws {
-        let cluster = try begin(seed: 1, sessionTimeout: .seconds(10))
+        let cluster = try startCluster(seed: 1, sessionTimeout: .seconds(10))
         let index = try #require(
             cluster.workers.firstIndex { $0.herder.membership?.isLeader == isLeader })
         cluster.workers.remove(at: index).host.losePower()
@@ -56,7 +58,7 @@ struct WorkerFailureTests {
     @Test func `a new worker takes tasks over without restarting the tasks that do not move`()
         throws
     {
-        let cluster = try begin(seed: 2, sessionTimeout: .seconds(10))
+        let cluster = try startCluster(seed: 2, sessionTimeout: .seconds(10))
         let before = cluster.workers.flatMap(\.runs.keys).filter(\.job.isTask)
         cluster.addWorker()
         #expect(converges(cluster, within: .seconds(15)))
@@ -66,10 +68,10 @@ struct WorkerFailureTests {
     }
 
     @Test(arguments: [GroupProtocol.compatible, .eager])
-    func `the group uses an older protocol only while a member needs it`(older: GroupProtocol)
+    func `a worker group uses an older protocol only while a member needs it`(older: GroupProtocol)
         throws
     {
-        let cluster = try begin(seed: 3, sessionTimeout: .seconds(3))
+        let cluster = try startCluster(seed: 3, sessionTimeout: .seconds(3))
         let tasks = { Set(cluster.workers[0].runs.keys.filter(\.job.isTask)) }
         let selected = { Set(cluster.workers.map { $0.herder.membership?.groupProtocol }) }
         cluster.addWorker(offering: older)
@@ -84,16 +86,15 @@ struct WorkerFailureTests {
     }
 
     @Test(arguments: UInt64(10)...15)
-    func `workers converge after crashes, partitions and configuration changes`(seed: UInt64) throws
-    {
-        let cluster = try begin(seed: seed, sessionTimeout: .seconds(3))
+    func `workers reach a stable assignment after random faults have ended`(seed: UInt64) throws {
+        let cluster = try startCluster(seed: seed, sessionTimeout: .seconds(3))
         let kafka = cluster.kafka
         for round in 0..<12 {
             injectFault(cluster, round: round)
             _ = advance(cluster, atMost: .milliseconds(kafka.randomInt(100...4_000))) { false }
             while cluster.workers.count < 2 { cluster.addWorker() }
         }
-        heal(cluster)
+        removeFaults(cluster)
         let commits = cluster.commitCount
         #expect(
             advance(cluster, atMost: .seconds(120)) {
@@ -121,7 +122,7 @@ struct WorkerFailureTests {
                 kafka.network.cut(from: worker.host.host, to: node.host)
             }
         case 5:
-            heal(cluster)
+            removeFaults(cluster)
             kafka[kafka.randomInt(1...3)].kill()
         case 6: _ = cluster.change([.connector("b", nil)])
         default:
@@ -130,7 +131,7 @@ struct WorkerFailureTests {
         }
     }
 
-    private func heal(_ cluster: SimulatedConnectCluster) {
+    private func removeFaults(_ cluster: SimulatedConnectCluster) {
         cluster.kafka.heal()
         for worker in cluster.workers { worker.isIsolated = false }
         for node in cluster.kafka.nodes where !node.isRunning { node.start() }

@@ -39,7 +39,7 @@ final class GroupDriver {
             rebalanceTimeout: cluster.membership.rebalanceTimeout, client: cluster.client,
             runtime: runtime, log: log)
         groupMember.remedies[.inconsistentGroupProtocol] =
-            "The group has members that are not Connect workers. Use another group.id."
+            "The group has members that are not Connect workers. Set the workers' group.id to an unused name."
     }
 
     private var now: Instant { loop.now }
@@ -50,9 +50,9 @@ final class GroupDriver {
             switch effect {
             case .findCoordinator: findCoordinator()
             case .disconnect: groupMember.disconnect()
-            case .join(let metadata): join(metadata)
-            case .sync(let assignments): sync(assignments)
-            case .heartbeat: heartbeat()
+            case .join(let metadata): sendJoinGroup(metadata)
+            case .sync(let assignments): sendSyncGroup(assignments)
+            case .heartbeat: sendHeartbeat()
             case .readConfig: readConfig()
             }
         }
@@ -87,13 +87,13 @@ final class GroupDriver {
         }
     }
 
-    private func join(_ metadata: WorkerMetadata) {
+    private func sendJoinGroup(_ metadata: WorkerMetadata) {
         rebalanceStart = rebalanceStart ?? now
         let offered = cluster.membership.groupProtocol.withFallbacks
         let protocols = offered.map { (Identifier($0.wireName), metadata.bytes(for: $0)) }
         groupMember.join(
             membership, protocols: protocols,
-            then: completion(of: "JoinGroup") { [self] response throws(DecodeError) in
+            then: responseHandler(of: "JoinGroup") { [self] response throws(DecodeError) in
                 guard
                     let selected = offered.first(where: {
                         $0.wireName == response.protocolName?.text
@@ -108,12 +108,12 @@ final class GroupDriver {
             })
     }
 
-    private func sync(_ assignments: [WorkerMembership.MemberAssignment]) {
+    private func sendSyncGroup(_ assignments: [WorkerMembership.MemberAssignment]) {
         let selected = membership.groupProtocol
         let encoded = assignments.map { ($0.memberID, $0.assignment.bytes(for: selected)) }
         groupMember.sync(
             membership, protocolName: Identifier(selected.wireName), assignments: encoded,
-            then: completion(of: "SyncGroup") { [self] response throws(DecodeError) in
+            then: responseHandler(of: "SyncGroup") { [self] response throws(DecodeError) in
                 let assignment = try WorkerAssignment(response.assignment)
                 membership.synced(assignment, now: now)
                 var durations = rebalanceTimes?.milliseconds ?? SampleWindow()
@@ -130,15 +130,16 @@ final class GroupDriver {
             })
     }
 
-    private func heartbeat() {
+    private func sendHeartbeat() {
         groupMember.heartbeat(
             membership,
-            then: completion(of: "Heartbeat") { [self] _ in membership.heartbeatSucceeded(now: now)
+            then: responseHandler(of: "Heartbeat") { [self] _ in
+                membership.heartbeatSucceeded(now: now)
             })
     }
 
     /// Returns a request's completion handler, which passes a successful response to `handle`.
-    private func completion<Response>(
+    private func responseHandler<Response>(
         of api: String, handle: @escaping (Response) throws(DecodeError) -> Void
     ) -> ClassicGroupMember.Completion<Response> {
         { [self] result in

@@ -39,10 +39,11 @@ extension Herder {
         else {
             return RequestError(
                 400,
-                "This endpoint is internal. It needs a \(SessionKey.signatureAlgorithm) signature.")
+                "Only workers may call this internal endpoint. The request needs a \(SessionKey.signatureAlgorithm) signature."
+            )
         }
         guard let key = config.sessionKey else {
-            return RequestError(503, "This worker has no session key yet.")
+            return RequestError(503, "This worker has no session key yet. Retry later.")
         }
         return key.isValid(signature, for: request.body)
             ? nil : RequestError(403, "The signature of the internal request is invalid.")
@@ -77,7 +78,7 @@ extension Herder {
     ) {
         guard url != HerderConfiguration.Cluster.noURL else {
             let message =
-                "The leader has no listener. Set dedicated.mode.enable.internal.rest=true on all nodes."
+                "The leader has no REST listener. Set dedicated.mode.enable.internal.rest=true on all nodes."
             return then(RequestError(500, message))
         }
         // With the `eager` and `compatible` protocols, a Java leader writes no session key and requires no signature.

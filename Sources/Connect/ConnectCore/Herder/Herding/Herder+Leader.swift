@@ -60,7 +60,7 @@ extension Herder {
         guard !leader.operations.isEmpty else { return }
         let operation = leader.operations.removeFirst()
         leader.isOperationRunning = true
-        perform(operation.decide) { [self] error in
+        performConfigChange(operation.decide) { [self] error in
             leader.isOperationRunning = false
             scheduleAdvance()
             operation.then(error)
@@ -69,14 +69,15 @@ extension Herder {
 
     /// Performs one config change. If the leader uses transactions, the write fails when another worker has claimed
     /// write access since this worker read the config topic.
-    private func perform(_ decide: @escaping ConfigChange, then: @escaping Completion) {
+    private func performConfigChange(_ decide: @escaping ConfigChange, then: @escaping Completion) {
         configLog.claimWriteAccess { [self] error in
             if let error { return then(.failed("fence earlier leaders", error)) }
             refreshConfig { [self] error in
                 guard error == nil else { return then(error) }
                 guard membership?.isLeader != false else {
                     return then(
-                        RequestError(409, "The leader changed during the request. Retry it."))
+                        RequestError(
+                            409, "The leader changed during the request. Retry the request."))
                 }
                 let records: [ConfigRecord]
                 do throws(RequestError) { records = try decide(config) } catch {
@@ -94,21 +95,23 @@ extension Herder {
     private func renewSessionKeyIfDue() {
         guard let cluster = configuration.cluster, now >= leader.nextKeyCheck else { return }
         let time = runtime.loop.wallTime
-        func isDue(_ config: ClusterConfigState) -> Bool {
+        func needsNewKey(_ config: ClusterConfigState) -> Bool {
             guard let key = config.sessionKey else { return true }
             return cluster.sessionKeyLifetime.map { time >= key.createdAt + $0 } ?? false
         }
-        guard isDue(config) else { return }
+        guard needsNewKey(config) else { return }
         leader.nextKeyCheck = now + .seconds(1)
         let secret = SharedBytes(
             (0..<32).map { _ in UInt8(truncatingIfNeeded: runtime.entropy.next()) })
-        changeConfig({ isDue($0) ? [.sessionKey(SessionKey(secret: secret, createdAt: time))] : [] }
+        changeConfig({
+            needsNewKey($0) ? [.sessionKey(SessionKey(secret: secret, createdAt: time))] : []
+        }
         ) { [log] error in
             if let error { log.write(.warn, "sessionKeyNotWritten", peer: "", ["cause": error]) }
         }
     }
 
-    /// Writes a connector's task configurations to the config topic. Only the leader can do this.
+    /// Writes a connector's task configurations to the config topic. Only the leader can write them.
     func writeTasks(_ tasks: [JobSettings], of name: String, then: @escaping Completion) {
         let decide: ConfigChange = { config throws(RequestError) in
             guard let connector = config.connectors[name] else { throw .unknownConnector(name) }
@@ -145,13 +148,13 @@ extension Herder {
                 }
                 return [.fencing(name, taskCount: connector.tasks.count)]
             }
-            fence(config.tasksToFence(of: name)[...]) { [self] error in
+            fenceProducers(config.tasksToFence(of: name)[...]) { [self] error in
                 if error == nil { changeConfig(record, then: finish) } else { finish(error) }
             }
         }
     }
 
-    private func fence(_ tasks: ArraySlice<Job>, then: @escaping Completion) {
+    private func fenceProducers(_ tasks: ArraySlice<Job>, then: @escaping Completion) {
         guard let task = tasks.first, let cluster = configuration.cluster else { return then(nil) }
         var settings = ProducerConfiguration()
         settings.transactionalID = cluster.transactionalID(of: task)
@@ -159,7 +162,7 @@ extension Herder {
         producer.perform(.initialize) { [self] error in
             producer.close()
             if let error { return then(.failed("fence task \(task)", error)) }
-            fence(tasks.dropFirst(), then: then)
+            fenceProducers(tasks.dropFirst(), then: then)
         }
     }
 

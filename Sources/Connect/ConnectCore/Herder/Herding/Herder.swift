@@ -50,9 +50,7 @@ public final class Herder {
     /// - Parameter http: The client for requests to the leader.
     public init(
         _ configuration: HerderConfiguration, runner: any ConnectorAndTaskRunner,
-        runtime: ClientRuntime,
-        http: any HTTPTransport,
-        log: Log
+        runtime: ClientRuntime, http: any HTTPTransport, log: Log
     ) {
         (self.configuration, self.runner, self.runtime, self.http, self.log) = (
             configuration, runner, runtime, http, log
@@ -103,10 +101,10 @@ public final class Herder {
     /// Reads the internal topics and starts to join the group. `then` receives only errors that retries cannot resolve,
     /// such as a missing ACL.
     public func start(then: @escaping Completion) {
-        statusLog.start(receive: { [weak self] in self?.receivedStatus($0, at: $1) }) {
+        statusLog.start(receive: { [weak self] in self?.applyStatusRecord($0, at: $1) }) {
             [self] error in
             if let error { return then(.failed("open the status topic", error)) }
-            configLog.start(receive: { [weak self] in self?.receivedConfig($0, at: $1) }) {
+            configLog.start(receive: { [weak self] in self?.applyConfigRecord($0, at: $1) }) {
                 [self] error in
                 if error == nil, case .starting = phase { phase = .running }
                 scheduleAdvance()
@@ -152,7 +150,7 @@ public final class Herder {
         scheduleAdvance()
     }
 
-    /// Restarts a connector or task. Returns false if it is not assigned to this worker.
+    /// Restarts a connector or task. Returns false if the job is not assigned to this worker.
     public func restartLocally(_ job: Job) -> Bool {
         scheduleAdvance()
         return supervisor.restart(job)
@@ -175,7 +173,7 @@ public final class Herder {
 
     // MARK: Internal topics
 
-    private func receivedConfig(_ entry: LogEntry, at offset: Int64) {
+    private func applyConfigRecord(_ entry: LogEntry, at offset: Int64) {
         let record = ConfigRecord(entry)
         config.apply(record, at: offset)
         if record == nil, entry.value != nil { log.warn("configRecordIgnored", ["offset": offset]) }
@@ -195,7 +193,7 @@ public final class Herder {
         scheduleAdvance()
     }
 
-    private func receivedStatus(_ entry: LogEntry, at offset: Int64) {
+    private func applyStatusRecord(_ entry: LogEntry, at offset: Int64) {
         guard let record = StatusRecord(entry) else {
             return log.write(.warn, "statusRecordIgnored", peer: "", ["offset": offset])
         }
@@ -216,7 +214,7 @@ public final class Herder {
 
     private var generation: Int32 { membership?.generation ?? 0 }
 
-    private func report(_ job: Job, _ state: ConnectorOrTaskStatus.State?, trace: String?) {
+    private func reportStatus(_ job: Job, _ state: ConnectorOrTaskStatus.State?, trace: String?) {
         let previous = statuses.jobs[job]
         if state == .unassigned, let previous, previous.generation > generation { return }
         let version = config.connectors[job.connector].flatMap { runner.pluginVersion($0.settings) }
@@ -269,7 +267,9 @@ public final class Herder {
             group?.advance(config, hasReleasedJobs: supervisor.hasOnly(assigned))
         case .stopping(let then):
             superviseJobs()
-            if supervisor.hasOnly([]), statusWritesInFlight == 0 { return leave(then: then) }
+            if supervisor.hasOnly([]), statusWritesInFlight == 0 {
+                return closeLogsAndLeaveGroup(then: then)
+            }
             group?.advance(config, hasReleasedJobs: false)
         case .leaving: return
         }
@@ -280,8 +280,7 @@ public final class Herder {
         timer = runtime.loop.scheduleTimer(at: deadline) { [weak self] in self?.scheduleAdvance() }
     }
 
-    @discardableResult
-    private func superviseJobs() -> Set<Job> {
+    @discardableResult private func superviseJobs() -> Set<Job> {
         let assigned = assignedJobs
         let mayStart = config.offset >= membership?.assignment?.configOffset ?? -1
         for effect in supervisor.reconcile(assigned, config, mayStart: mayStart, now: now) {
@@ -290,7 +289,7 @@ public final class Herder {
                 runner.start(run, spec, isPaused: isPaused)
             case .stop(let run): runner.stop(run)
             case .setPaused(let run, let isPaused): runner.setPaused(run, isPaused)
-            case .report(let job, let state, let trace): report(job, state, trace: trace)
+            case .report(let job, let state, let trace): reportStatus(job, state, trace: trace)
             case .publishTasks(let name, let tasks):
                 publishTasks(tasks, of: name) { [self] error in
                     if let error {
@@ -304,7 +303,7 @@ public final class Herder {
         return assigned
     }
 
-    private func leave(then: @escaping () -> Void) {
+    private func closeLogsAndLeaveGroup(then: @escaping () -> Void) {
         phase = .leaving
         configLog.close()
         statusLog.close()

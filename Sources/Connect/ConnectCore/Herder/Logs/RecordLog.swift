@@ -5,7 +5,7 @@ internal import Model
 public protocol RecordLog: AnyObject {
     typealias Completion = (ClientError?) -> Void
 
-    /// The error with which reads and writes fail because the log's topic was deleted, or nil if it was not.
+    /// The error with which reads and writes fail because the log's topic was deleted, or nil if the topic exists.
     var deletion: ClientError? { get }
 
     /// Passes all existing and future records to `receive`, with their offsets. `then` runs after the existing records.
@@ -15,7 +15,7 @@ public protocol RecordLog: AnyObject {
     /// Fences all other writers, if the log is transactional. This method must succeed before `write` is called on such
     /// a log.
     func claimWriteAccess(then: @escaping Completion)
-    /// Appends records. After an error, they may or may not be in the log.
+    /// Appends records. After an error, the records may or may not be in the log.
     func write(_ entries: [LogEntry], then: @escaping Completion)
     func close()
 }

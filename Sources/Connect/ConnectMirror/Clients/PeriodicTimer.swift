@@ -1,7 +1,7 @@
 internal import ConnectAPI
 
 /// The timer of work that a connector or task repeats, such as looking for new topics.
-struct PeriodicWork {
+struct PeriodicTimer {
     /// The delay after a failure, unless the interval is shorter.
     private static let retryBackoff = Duration.seconds(10)
 
@@ -15,7 +15,7 @@ struct PeriodicWork {
         (self.name, self.interval, due) = (name, interval, interval == nil ? nil : first)
     }
 
-    /// Runs `body` if the work is due. A failure of a cluster is logged, and the work is retried soon.
+    /// Runs `body` if the work is due. If a cluster fails, the timer logs the error and schedules an early retry.
     ///
     /// - Parameter body: Returns false if a part of the work failed.
     mutating func runIfDue(_ context: any PluginContext, _ body: () throws(ConnectError) -> Bool)
@@ -31,7 +31,7 @@ struct PeriodicWork {
     }
 
     /// Returns the time until the first of the timers is due, or nil if all timers are disabled.
-    static func delay(until work: PeriodicWork..., now: Duration) -> Duration? {
+    static func delay(until work: PeriodicTimer..., now: Duration) -> Duration? {
         work.compactMap(\.due).min().map { max($0 - now, .zero) }
     }
 }

@@ -4,7 +4,7 @@ internal import Model
 
 /// The recent errors of source partitions that a task cannot read, such as a missing ACL. The task continues with its
 /// other partitions, and shows these errors as warnings in its status.
-struct PartitionErrors {
+struct SourcePartitionErrors {
     private static let countMax = 20
     /// The time after which an error counts as resolved. The consumer reports a persistent error far more often.
     private static let lifetime = Duration.seconds(15)
@@ -28,7 +28,7 @@ struct PartitionErrors {
         guard lastSeen[cause] != nil || lastSeen.count < Self.countMax else { return true }
         if lastSeen.updateValue(context.uptime, forKey: cause) == nil {
             context.log.warn("sourcePartitionNotRead", ["cluster": cluster, "cause": cause])
-            publish()
+            publishWarnings()
         }
         return true
     }
@@ -37,10 +37,10 @@ struct PartitionErrors {
     mutating func expire() {
         let (count, oldest) = (lastSeen.count, context.uptime - Self.lifetime)
         lastSeen = lastSeen.filter { $0.value >= oldest }
-        if lastSeen.count < count { publish() }
+        if lastSeen.count < count { publishWarnings() }
     }
 
-    private func publish() {
+    private func publishWarnings() {
         context.reportWarnings(
             lastSeen.keys.sorted().map {
                 "The task cannot read a partition in cluster \(cluster), and keeps retrying: \($0). Check the "

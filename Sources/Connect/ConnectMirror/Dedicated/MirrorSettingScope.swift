@@ -7,7 +7,7 @@ internal import TextFormats
 
 /// The settings that have an effect at one level of `mm2.properties`: at the top, after a cluster's alias, or after the
 /// name of a flow. Kafka ignores all other settings silently.
-struct SettingScope {
+struct MirrorSettingScope {
     let names: Set<String>
     /// The prefixes under which any setting name is accepted, for example because a plug-in defines the names.
     let prefixes: [String]
@@ -19,7 +19,7 @@ struct SettingScope {
         let own = String(name.dropFirst(prefix.count))
         if names.contains(own) || prefixes.contains(where: own.hasPrefix) { return nil }
         let start = "The setting \(name) has no effect."
-        if let security = Self.securityName(in: own) {
+        if let security = Self.securitySettingName(in: own) {
             // The table lacks some client security settings, so only a probable misspelling causes a warning.
             guard !Self.securityNames.contains(security),
                 let near = EditDistance.optimalStringAlignment.nearest(
@@ -40,7 +40,7 @@ struct SettingScope {
     }
 
     /// Returns the end of a name that starts with `ssl.` or `sasl.`, if only the name of a client precedes it.
-    private static func securityName(in name: String) -> String? {
+    private static func securitySettingName(in name: String) -> String? {
         let qualifiers: Set<Substring> = [
             "source", "target", "cluster", "consumer", "producer", "admin", "override",
         ]
@@ -50,7 +50,7 @@ struct SettingScope {
 
 }
 
-extension SettingScope {
+extension MirrorSettingScope {
     private static let securityNames = Set(
         SettingTables.broker.map(\.name).filter(isConnectionSetting) + ["sasl.mechanism"])
     private static let connectionNames = ["bootstrap.servers", "security.protocol"]
@@ -65,7 +65,8 @@ extension SettingScope {
     static let workerNames = (WorkerSetting.common + WorkerSetting.distributed).entries.map(\.name)
 
     /// Returns the names of the settings of the three kinds of clients, such as `consumer.client.id`.
-    private static func roleNames(before prefix: String = "", after infix: String = "") -> [String]
+    private static func clientSettingNames(before prefix: String = "", after infix: String = "")
+        -> [String]
     {
         let roles = ["consumer": consumerNames, "producer": producerNames, "admin": []]
         return roles.flatMap { role, own in
@@ -77,33 +78,31 @@ extension SettingScope {
         "key.converter.", "value.converter.", "header.converter.",
     ]
 
-    static let cluster = SettingScope(
-        names: Set(workerNames + connectionNames + clientNames + roleNames()),
+    static let cluster = MirrorSettingScope(
+        names: Set(workerNames + connectionNames + clientNames + clientSettingNames()),
         prefixes: converterPrefixes + [
             "offset.storage.", "config.storage.", "status.storage.", "config.providers",
             "listeners.https.", "inter.worker.", "plugin.", "metric",
-        ],
-        advice: "Neither a worker nor a client of MirrorMaker reads it.")
+        ], advice: "Neither a worker nor a client of MirrorMaker reads this setting.")
 
-    static let flow: SettingScope = {
+    static let flow: MirrorSettingScope = {
         let tables = [
             ConnectorSetting.common, ConnectorSetting.source, MirrorSetting.source,
             MirrorSetting.checkpoint, MirrorSetting.heartbeat,
         ]
         var names = Set(tables.flatMap(\.entries).map(\.name))
-        names.formUnion(roleNames() + roleNames(after: "override."))
+        names.formUnion(clientSettingNames() + clientSettingNames(after: "override."))
         // These settings affect only the offset-syncs producer, although users intend them for mirrored records.
         names.subtract(producerNames.map { "producer.\($0)" })
         for side in MirrorSetting.Side.allCases {
-            names.formUnion(roleNames(before: "\(side)."))
+            names.formUnion(clientSettingNames(before: "\(side)."))
             names.formUnion(connectionNames.map { "\(side).cluster.\($0)" })
         }
-        return SettingScope(
+        return MirrorSettingScope(
             names: names,
             prefixes: converterPrefixes + [
                 "transforms.", "predicates.", "topic.creation.", "config.providers",
                 "config.action.", "metric",
-            ],
-            advice: "No connector of MirrorMaker reads it.")
+            ], advice: "No connector of MirrorMaker reads this setting.")
     }()
 }
