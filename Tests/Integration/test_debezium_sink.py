@@ -80,7 +80,7 @@ class ChangeEvents(SinkTestCase):
             self.sql(columns.format("lower(attname)", "items")),
         )
 
-    def test_sink_routes_events_by_source_table_and_deletes_by_a_key_in_the_value(self):
+    def test_sink_applies_each_change_event_to_the_table_named_in_its_source_field(self):
         table = 'CREATE TABLE "Other" ("Id" int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, version int);'
         self.prepare_pipeline(
             "named",
@@ -119,7 +119,7 @@ class ChangeEvents(SinkTestCase):
         self.sql("DELETE FROM items WHERE id = 1")
         self.wait_for_status("primary.key.mode=record_key", name="flattened-sink")
 
-    def test_sink_writes_flattened_events_and_temporal_types_to_mariadb(self):
+    def test_sink_writes_the_temporal_values_of_flattened_events_to_mariadb(self):
         mariadb = MariaDB(self.cluster.port_base + 51)
         self.addCleanup(mariadb.stop)
         self.prepare_pipeline(
@@ -208,7 +208,7 @@ class UnchangedValues(SinkTestCase):
         self.wait(lambda: self.events()[-1]["op"] == "u", "the update")
         self.assertEqual(self.events()[-1]["after"]["body"], PLACEHOLDER)
 
-    def test_a_toast_placeholder_for_a_missing_row_warns_on_an_update_and_fails_on_a_key_change(self):
+    def test_sink_reports_a_toast_placeholder_for_a_row_that_the_target_table_lacks(self):
         self.prepare_pipeline("absent", target="CREATE TABLE items (id int PRIMARY KEY, body jsonb NOT NULL)")
         key = [{"field": "id", "type": "int32"}]
         row = [*key, {"field": "body", "type": "string", "name": "io.debezium.data.Json"}]
@@ -237,7 +237,7 @@ class UnchangedValues(SinkTestCase):
             "SELECT id, body FROM items WHERE id > 1 ORDER BY id", [["2", "[]"], ["3", f'"{PLACEHOLDER}"']]
         )
 
-    def test_the_reselect_post_processor_replaces_the_placeholder(self):
+    def test_the_reselect_post_processor_replaces_the_toast_placeholder_with_the_column_value(self):
         self.prepare(
             "reselect",
             setup=LARGE,

@@ -32,7 +32,7 @@ class HTTPSink(SinkTestCase):
     def sink(self, name, url, **settings):
         self.create(name, self.config(name, url, **settings))
 
-    def test_batches_arrive_in_order_and_a_retry_repeats_only_the_failed_request(self):
+    def test_http_sink_keeps_batches_in_order_by_retrying_only_the_failed_request(self):
         script = [OK, (503, {}, b""), (429, {"Retry-After": "1"}, b""), OK, (500, {}, b"")]
         endpoint = self.endpoint(lambda _: script.pop(0) if script else OK)
         self.produce("batches", [{"n": number} for number in range(5)])
@@ -42,7 +42,7 @@ class HTTPSink(SinkTestCase):
         self.assertEqual(batches, [[0, 1], [2, 3], [2, 3], [2, 3], [4], [4]])
         self.assertEqual(endpoint.requests[0].headers["Content-Type"], "application/json")
 
-    def test_requests_have_the_configured_url_headers_and_framing(self):
+    def test_http_sink_builds_its_requests_as_configured(self):
         endpoint = self.endpoint(lambda _: OK)
         self.produce("framing", ["a", "b", None], key="x/y z")
         self.sink(
@@ -79,7 +79,7 @@ class HTTPSink(SinkTestCase):
         self.assertEqual([record.value() for record in self.reader.read("dead")], [b"bad"])
         self.assertIn("recordsSkipped", self.worker.log())
 
-    def test_an_unavailable_endpoint_and_wrong_credentials_fail_the_task_despite_a_dead_letter_topic(self):
+    def test_http_errors_that_no_record_caused_fail_the_task_despite_a_dead_letter_topic(self):
         self.produce("unavailable", ["a"])
         for name, response, text in (("closed", None, "2 retries"), ("denied", (401, {}, b""), "credentials")):
             self.sink(
@@ -160,7 +160,7 @@ class HTTPSink(SinkTestCase):
         self.assertRegex(self.failure("redirected"), "HTTP 307.*Set http.api.url to the final URL")
         self.assertEqual(other.requests, [])
 
-    def test_keys_that_would_change_the_resource_or_exceed_the_url_limit_are_dead_letters(self):
+    def test_a_record_whose_key_would_make_the_url_unsafe_goes_to_the_dead_letter_topic(self):
         endpoint = self.endpoint(lambda _: OK)
         rejected = [(b"", None), (b"..", "a"), (b"/" * 500_000, "b")]
         for key, value in *rejected, (b"k", None), (b"", "c"):
@@ -253,7 +253,7 @@ class FileConnectors(SinkTestCase):
     def wait_for_position(self, name, position):
         self.worker.wait(name, lambda: self.worker.offset(name).get("position") == position, f"position {position}")
 
-    def test_the_file_connectors_copy_lines_and_continue_at_the_stored_position_after_a_restart(self):
+    def test_the_file_connectors_resume_copying_lines_at_the_stored_position_after_a_restart(self):
         self.create("lines", self.source("lines"))
         long_line = b"x" * 600_000
         self.append("lines", "é\n\ncrlf\r\n".encode() + long_line + b"\rpartial\r")
@@ -271,7 +271,7 @@ class FileConnectors(SinkTestCase):
                 file.read().split(b"\n"), [b"existing", "é".encode(), b"", b"crlf", long_line, b"partial", b"last", b""]
             )
 
-    def test_a_truncated_file_and_an_endless_line_fail_the_task(self):
+    def test_file_source_fails_if_it_cannot_read_the_next_line_at_its_offset(self):
         self.append("truncated", b"one\n")
         self.create("truncated", self.source("truncated"))
         self.wait_for_position("truncated", 4)

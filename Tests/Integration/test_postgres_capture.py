@@ -142,7 +142,7 @@ class CaptureTestCase(WorkerTestCase):
 
 
 class Snapshots(CaptureTestCase):
-    def test_switch_from_snapshot_to_stream_loses_and_repeats_no_concurrent_write(self):
+    def test_concurrent_writes_are_captured_exactly_once_when_the_snapshot_switches_to_streaming(self):
         self.prepare("handover", rows=3000)
         writer = self.start_writer(4000)
         writer.wait_for_rounds()
@@ -153,7 +153,7 @@ class Snapshots(CaptureTestCase):
         self.assert_no_duplicates()
         self.assertEqual({event["op"] for event in self.events()}, {"r", "c", "u", "d"})
 
-    def test_initial_snapshot_resumes_after_a_crash_and_shows_progress(self):
+    def test_initial_snapshot_resumes_from_its_reported_progress_after_a_crash(self):
         # The query stalls at a row while the table `gate` has one. Padding makes the server flush its output.
         self.prepare(
             "resume",
@@ -189,7 +189,7 @@ class Snapshots(CaptureTestCase):
         self.assertEqual(sum(event["op"] == "r" and event["after"]["id"] <= 1000 for event in self.events()), 1000)
         self.assert_versions_never_decrease()
 
-    def test_incremental_snapshot_interleaves_with_the_stream_and_survives_a_restart(self):
+    def test_incremental_snapshot_completes_during_streaming_despite_a_restart(self):
         self.prepare(
             "chunks",
             setup=ITEMS + SIGNALS,
@@ -261,7 +261,7 @@ class Snapshots(CaptureTestCase):
             [("u", 1), ("u", 1), ("r", 1), ("r", 1)],
         )
 
-    def test_partitions_use_the_topic_of_their_root_in_snapshot_and_stream(self):
+    def test_events_of_table_partitions_go_to_the_topic_of_the_root_table(self):
         self.prepare(
             "parted",
             rows=4,
@@ -294,7 +294,7 @@ class Snapshots(CaptureTestCase):
         self.sql("ALTER ROLE limited BYPASSRLS")
         self.assert_converges()
 
-    def test_initial_only_reads_the_rows_without_a_slot(self):
+    def test_snapshot_mode_initial_only_reads_the_rows_without_creating_a_replication_slot(self):
         self.prepare("once", rows=5, snapshot_mode="initial_only")
         self.start()
         self.assert_converges()
@@ -316,7 +316,7 @@ class Streaming(CaptureTestCase):
         self.resume_connector()
         self.assert_converges()
 
-    def test_restarts_of_the_server_lose_and_repeat_nothing(self):
+    def test_changes_are_captured_exactly_once_across_postgresql_restarts(self):
         self.prepare("restarts", rows=10)
         self.start_streaming()
         writer = self.start_writer(100)
@@ -387,7 +387,7 @@ class Streaming(CaptureTestCase):
         self.wait(lambda: len(self.events()) == 2, "the changes")
         self.assertEqual(self.events()[0]["after"], {"id": 1, "version": 0, "note": None, "gone": 7})
 
-    def test_value_outside_its_schema_fails_the_task_or_becomes_null(self):
+    def test_failure_handling_mode_decides_whether_an_unrepresentable_value_fails_the_task(self):
         self.prepare(
             "outside",
             setup=ITEMS + "ALTER TABLE items ADD n numeric(5,2) NOT NULL DEFAULT 'NaN';",
@@ -401,7 +401,7 @@ class Streaming(CaptureTestCase):
         self.assertIsNone(self.events()[0]["after"]["n"])
         self.assertIn("valueReplacedByNull", self.worker.log())
 
-    def test_connector_creates_a_filtered_publication_sets_the_replica_identity_and_sends_heartbeats(self):
+    def test_connector_sets_up_replication_and_heartbeats_as_configured(self):
         self.prepare(
             "options",
             setup=ITEMS + "CREATE TABLE other (n int);",
@@ -437,7 +437,7 @@ class Streaming(CaptureTestCase):
 
 
 class Security(CaptureTestCase):
-    def test_connector_verifies_the_servers_certificate_and_streams_over_tls(self):
+    def test_connector_streams_over_tls_only_if_the_servers_certificate_is_trusted(self):
         self.postgres.make_certificate("server", self.postgres.data)
         certificate = self.postgres.make_certificate("other", self.postgres.data)
         self.postgres.kill()
@@ -589,7 +589,7 @@ class WorkerCluster(CaptureTestCase):
                 "progress",
             )
 
-    def test_the_tables_are_equal_and_no_event_repeats_after_workers_brokers_and_databases_are_killed(self):
+    def test_a_table_is_replicated_exactly_once_although_workers_brokers_and_databases_are_killed(self):
         self.prepare(
             "origin",
             rows=200,

@@ -36,12 +36,12 @@ class EdgeCases(CaptureTestCase):
         eventually(lambda: len(self.events()) >= count, lambda: self.worker.log()[-2000:], 60)
         return self.events()
 
-    def test_snapshot_has_all_rows_of_a_table_that_is_rewritten_while_it_begins(self):
+    def test_snapshot_has_all_rows_of_a_table_that_is_rewritten_as_the_snapshot_starts(self):
         self.prepare_signals("rewrite")
         self.snapshot_during("ALTER TABLE items ALTER version TYPE bigint")
         self.assertEqual(len(self.wait_for_events(30)), 30)
 
-    def test_snapshot_has_all_rows_of_a_partition_that_is_rewritten_while_it_begins(self):
+    def test_snapshot_has_all_rows_of_a_partition_that_is_rewritten_as_the_snapshot_starts(self):
         self.prepare_signals(
             "rewrite_part",
             publish_via_partition_root="true",
@@ -53,14 +53,14 @@ class EdgeCases(CaptureTestCase):
         self.snapshot_during("ALTER TABLE items ALTER version TYPE bigint")
         self.assertEqual(len(self.wait_for_events(30)), 30)
 
-    def test_snapshot_continues_if_a_table_or_a_column_is_dropped_while_it_begins(self):
+    def test_snapshot_continues_if_a_table_or_a_column_is_dropped_as_the_snapshot_starts(self):
         self.prepare_signals("dropped", setup=ITEMS + "CREATE TABLE item_drafts (id int PRIMARY KEY);")
         self.snapshot_during("DROP TABLE item_drafts", tables="item.*")
         self.wait_for_events(30)
         self.snapshot_during("ALTER TABLE items DROP version")
         self.assertEqual(self.wait_for_events(60)[-1]["after"], {"id": 30})
 
-    def test_snapshot_starts_a_table_again_if_its_key_has_changed_since_the_offset(self):
+    def test_resumed_snapshot_rereads_a_table_whose_primary_key_has_changed(self):
         self.prepare_signals("rekeyed")
         self.stop_connector()
         request = {
@@ -86,7 +86,7 @@ class EdgeCases(CaptureTestCase):
         )
         self.assertEqual([event["op"] for event in self.wait_for_events(3)][:3], ["c", "d", "c"])
 
-    def test_quoted_names_are_captured_and_a_replica_identity_without_the_key_is_a_warning(self):
+    def test_a_table_with_quoted_names_causes_a_warning_if_its_replica_identity_lacks_the_key(self):
         table = '''"Odd; ""schema"."it's 表"'''
         self.prepare(
             "quoted",
@@ -123,7 +123,7 @@ class EdgeCases(CaptureTestCase):
         self.start_streaming()
         self.wait_for_status("dbz_publication lacks them: public.items.")
 
-    def test_snapshot_has_a_partition_that_is_published_without_its_root(self):
+    def test_snapshot_includes_a_table_partition_that_is_published_without_its_root_table(self):
         self.prepare(
             "leaf",
             rows=3,

@@ -5,7 +5,7 @@ from test_postgres_capture import ITEMS, CaptureTestCase
 
 
 class Settings(CaptureTestCase):
-    def test_a_configuration_for_debezium_1_is_translated(self):
+    def test_debezium_1_settings_are_translated_to_their_current_names(self):
         self.prepare(
             "earlier",
             rows=1,
@@ -24,7 +24,7 @@ class Settings(CaptureTestCase):
         self.assertEqual(self.reader.topics("earlier."), [self.topic])
         self.assertNotIn("warnings", self.status())
 
-    def test_settings_without_effect_are_warnings(self):
+    def test_connector_warns_about_debezium_settings_that_have_no_effect(self):
         self.prepare(
             "leftover",
             rows=1,
@@ -98,7 +98,7 @@ class Tables(CaptureTestCase):
         self.resume_connector()
         self.wait_for_status("has not captured their earlier rows: public.added")
 
-    def test_a_skipped_truncate_and_tables_with_unusable_keys_are_warnings(self):
+    def test_connector_warns_about_tables_whose_changes_it_cannot_capture_completely(self):
         self.prepare(
             "keyless",
             setup=ITEMS
@@ -109,7 +109,7 @@ class Tables(CaptureTestCase):
         self.sql("TRUNCATE items")
         self.wait_for_status("public.items was truncated", "no replica identity: public.bare", "generated column c")
 
-    def test_a_row_that_moves_between_routed_partitions_has_its_events_in_one_topic(self):
+    def test_topic_routing_sends_the_events_of_a_row_that_moves_between_table_partitions_to_one_topic(self):
         self.prepare(
             "moved",
             rows=2,
@@ -131,7 +131,7 @@ class Tables(CaptureTestCase):
 
 
 class Slots(CaptureTestCase):
-    def test_a_second_connector_with_the_same_slot_retries_and_does_not_change_the_publication(self):
+    def test_a_connector_whose_slot_is_in_use_retries_without_changing_the_publication(self):
         self.prepare(
             "taken",
             setup=ITEMS + "CREATE TABLE other (id int PRIMARY KEY);",
@@ -144,7 +144,7 @@ class Slots(CaptureTestCase):
         self.sql("INSERT INTO items VALUES (1)")
         self.assert_converges()
 
-    def test_a_slot_of_another_plug_in_is_converted_as_the_status_describes(self):
+    def test_the_remedy_in_the_task_status_converts_a_slot_of_another_decoding_plug_in_to_pgoutput(self):
         self.prepare(
             "convert",
             snapshot_mode="no_data",
@@ -162,7 +162,7 @@ class Slots(CaptureTestCase):
         self.worker.create(self.name, {**self.config, "slot.name": "copy"})
         self.assert_converges()
 
-    def test_a_change_without_a_publication_fails_the_task_with_a_remedy(self):
+    def test_a_change_made_while_the_publication_did_not_exist_fails_the_task_with_a_remedy(self):
         self.prepare("unpublished")
         self.start_streaming()
         self.sql("DROP PUBLICATION dbz_publication; INSERT INTO items VALUES (1)")
@@ -194,7 +194,7 @@ class Limits(CaptureTestCase):
         self.assert_converges()
         self.wait_for_status("a snapshot has no events for deleted rows")
 
-    def test_a_large_transaction_needs_little_memory_and_resumes_after_the_connection_is_lost(self):
+    def test_a_large_transaction_is_streamed_in_bounded_memory_despite_a_lost_connection(self):
         rows, size = 3000, 100_000
         self.prepare(
             "large",

@@ -78,7 +78,7 @@ class S3Sink(SinkTestCase):
             for key, body in objects.items()
         }
 
-    def test_objects_have_confluents_names_and_only_complete_batches_are_committed(self):
+    def test_s3_sink_commits_offsets_only_for_batches_that_it_has_stored_as_objects(self):
         self.produce("names", rows(range(7)))
         self.sink(
             "names",
@@ -115,7 +115,7 @@ class S3Sink(SinkTestCase):
         self.wait_for_commit("schemas", 4)
         self.assertEqual(list(self.ids("schemas").values()), [[0], [1, 2, 3]])
 
-    def test_avro_files_use_the_codec_and_end_when_the_schema_changes(self):
+    def test_a_schema_change_starts_a_new_compressed_avro_file(self):
         self.produce("avro", [with_schema({"id": 0}, "int32"), *map(with_schema, rows((1, 2, 3)))])
         for codec in "null", "deflate", "snappy", "zstandard":
             self.sink(codec, topics="avro", topics_dir=f"topics/{codec}", avro_codec=codec, **AVRO)
@@ -145,7 +145,7 @@ class S3Sink(SinkTestCase):
         self.assertEqual(list(self.ids("parts").values()), [list(range(15))])
         self.assertEqual(sum("partNumber" in path for path in seen), 2)
 
-    def test_the_field_partitioner_stores_unusual_values_and_reports_records_without_the_field(self):
+    def test_the_field_partitioner_stores_a_record_only_if_it_has_the_partition_field(self):
         self.produce(
             "fields",
             [
@@ -170,7 +170,7 @@ class S3Sink(SinkTestCase):
         )
         self.assertEqual(len(self.reader.read("fields-dead")), 3)
 
-    def test_field_values_that_s3_would_reject_are_dead_letters_and_all_others_keep_their_bytes(self):
+    def test_only_partition_field_values_that_s3_would_reject_go_to_the_dead_letter_topic(self):
         topic = "Odd._-" + "t" * 200
         stored = ["\u00e9", "e\u0301", "a/\u0301b", "100%?#&=", "tab\t*", "\U0001f600"]
         rejected = ["a\0b", "a/./b", "/".join(["x" * 99] * 6)]
@@ -239,7 +239,7 @@ class S3Sink(SinkTestCase):
             self.assertIn("Check that store.url refers to an S3 service", self.failure(name))
             self.assertEqual(self.worker.offset(name).get("kafka_offset", 0), 0)
 
-    def test_a_lost_multipart_upload_and_a_lost_completion_response_restart_the_task(self):
+    def test_s3_task_restarts_if_the_store_no_longer_knows_its_multipart_upload(self):
         faults = ["partNumber=2", "POST"]
 
         def respond(request):
@@ -329,7 +329,7 @@ class S3Sink(SinkTestCase):
             {"d=2024-03-30/times+0+0000000000.json": [0], "d=2024-03-31/times+0+0000000001.json": [1, 2, 3]},
         )
 
-    def test_a_time_field_may_lack_seconds_or_have_a_space_before_the_time(self):
+    def test_the_time_partitioner_accepts_iso_8601_variants_in_the_timestamp_field(self):
         times = [
             "2024-03-01T10:30Z",
             "2024-03-01T12:30+02:00",
@@ -385,7 +385,7 @@ class S3Sink(SinkTestCase):
         self.worker.delete("aborted")
         eventually(lambda: not self.store.keys(".uploads"), "the upload to be aborted")
 
-    def test_the_memory_limit_completes_objects_early_or_fails_the_task(self):
+    def test_reaching_the_buffer_limit_fails_the_s3_task_unless_scheduled_rotation_is_enabled(self):
         self.produce("memory", [{"id": number, "kind": number} for number in range(40)])
         settings = dict(
             topics="memory",
@@ -400,7 +400,7 @@ class S3Sink(SinkTestCase):
         self.sink("memory", rotate_schedule_interval_ms=86_400_000, **settings)
         self.worker.wait("memory", lambda: self.worker.offset("memory").get("kafka_offset", 0) >= 20, "a commit")
 
-    def test_the_memory_limit_applies_to_all_partitions_and_within_one_put(self):
+    def test_the_s3_buffer_limit_holds_while_one_put_writes_to_many_partitions(self):
         self.cluster.create_topic("wide", 2)
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True})
         for number in range(160):
@@ -496,7 +496,7 @@ class S3Sink(SinkTestCase):
         self.wait_for_commit(name, total)
         self.assertEqual(sorted(sum(self.ids(name).values(), [])), list(range(total)))
 
-    def test_failures_name_the_cause_and_the_remedy_but_no_secret(self):
+    def test_s3_errors_state_the_cause_and_the_remedy_without_revealing_credentials(self):
         self.produce("failing", [None])
         self.sink("tombstone", topics="failing")
         self.sink("secret", topics="failing", aws_secret_access_key="wrong-secret")

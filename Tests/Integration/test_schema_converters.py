@@ -251,7 +251,7 @@ class Converters(RegistryCase):
             )
             self.assertEqual(self.python_read(kind, f"union-copy-{kind}", copy), value)
 
-    def test_schemaless_data_primitives_and_tombstones_survive_a_round_trip(self):
+    def test_values_without_a_struct_schema_survive_a_round_trip_through_the_converters(self):
         value = {"a": [1, None, {"b": 1.5}], "c": "text", "d": {}, "e": []}
         for kind in "avro", "json":
             self.assertEqual(
@@ -376,7 +376,7 @@ def has_valid_names(schema):
 
 
 class InAWorker(RegistryCase, SinkTestCase):
-    def test_a_sink_waits_for_the_registry_and_reads_a_guid_header(self):
+    def test_a_sink_decodes_a_record_with_a_schema_guid_header_once_the_registry_is_available(self):
         proxy, path = self.endpoint(lambda request: (503, {}, b"")), f"{self.directory}/files/out.txt"
         os.makedirs(os.path.dirname(path), exist_ok=True)
         schema_id = self.register("outage-value", "avro", record(("n", "int")))
@@ -428,7 +428,7 @@ class InAWorker(RegistryCase, SinkTestCase):
         with open(path) as file:
             self.assertEqual((file.read(), self.reader.read("tolerant-dead")), ("Struct{n=1}\n", []))
 
-    def test_python_reads_the_changes_of_a_postgres_table_in_every_format(self):
+    def test_confluents_python_deserializers_read_postgres_change_events_in_every_schema_format(self):
         postgres = self.start_database(PostgreSQL)
         for kind, name in CLASSES.items():
             postgres.sql(f"CREATE DATABASE {kind}_db")

@@ -73,7 +73,7 @@ class Scenarios:
         eventually(lambda: len(ids()) >= len(expected), lambda: f"{expected}\n{self.worker.log()[-1500:]}")
         self.assertEqual(ids(), expected)
 
-    def test_sink_applies_upserts_deletes_and_new_columns_in_record_order(self):
+    def test_sql_sink_applies_mixed_changes_to_a_table_in_record_order(self):
         wider = [*ROW, field("rank", "int64", False, default=7)]
         key = [struct(KEY, n) for n in range(5)]
         self.produce(
@@ -231,7 +231,7 @@ class Scenarios:
         self.assert_ids("orders", [1, 2, 3, 4])
         self.assertEqual(self.reader.payloads("from-orders")[3]["amount"], 4)
 
-    def test_timestamp_modes_find_updates_and_rows_with_equal_timestamps(self):
+    def test_sql_source_in_a_timestamp_mode_misses_no_changed_row(self):
         self.database.sql(f"""CREATE TABLE dated (id int NOT NULL, created {self.TIMESTAMP} NOT NULL,
             changed {self.TIMESTAMP}); INSERT INTO dated VALUES (2, '2020-01-01 00:00:00.5', NULL),
             (1, '2020-01-02 00:00:00.25', NULL), (9, '2999-01-01 00:00:00', NULL)""")
@@ -273,14 +273,14 @@ class Scenarios:
 
 
 class ServerScenarios(Scenarios):
-    def test_wrong_password_and_unavailable_tls_are_rejected(self):
+    def test_validation_rejects_connection_settings_with_which_the_database_login_fails(self):
         url = self.database.jdbc_settings()["connection.url"]
         message = self.validation_error({"connection.url": f"{url}?password=wrong-secret"})
         self.assertIn("Check the user name", message)
         self.assertNotIn("wrong-secret", message + self.worker.log())
         self.assertIn("TLS mode", self.validation_error({"connection.url": f"{url}?sslmode=require"}))
 
-    def test_source_and_sink_continue_after_the_server_is_killed(self):
+    def test_source_and_sink_continue_after_the_database_server_is_killed(self):
         self.database.sql("CREATE TABLE relay (id int PRIMARY KEY, name text)")
         self.produce("relay", (None, struct(ROW, 1, "a")))
         self.sink("relay", insert_mode="upsert", pk_mode="record_value", pk_fields="id")

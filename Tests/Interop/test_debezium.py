@@ -21,7 +21,7 @@ class Events(unittest.TestCase):
 
 @needs_debezium
 class Takeover(test_postgres_capture.CaptureTestCase):
-    def test_workers_take_over_each_others_offsets_and_slot_without_a_snapshot(self):
+    def test_martlet_and_debezium_resume_from_each_others_offsets_without_a_new_snapshot(self):
         self.prepare("takeover", rows=50)
         martlet, java = self.worker, debezium.worker(self.cluster, self.directory)
         self.addCleanup(java.kill)

@@ -17,7 +17,8 @@ extension Config {
             else { return nil }
             let remedy =
                 accepted.isEmpty
-                ? "Remove it." : "Remove it, or set it to \(accepted.joined(separator: " or "))."
+                ? "Remove the setting."
+                : "Remove the setting, or set it to \(accepted.joined(separator: " or "))."
             return ConfigProblem(
                 name, "This connector does not support the setting \(name). \(remedy)")
         }

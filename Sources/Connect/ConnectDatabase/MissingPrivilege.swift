@@ -1,6 +1,6 @@
 package import SQLClient
 
-/// A permission error of PostgreSQL, with the statement that corrects it. The server names only the object.
+/// A PostgreSQL permission error, with the SQL statement that grants the missing privilege.
 package struct MissingPrivilege: Error, CustomStringConvertible {
     package let message: String
     package let remedy: String

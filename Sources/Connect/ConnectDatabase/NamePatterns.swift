@@ -40,7 +40,7 @@ package struct NamePatterns: Sendable {
 
     /// Returns the expressions that match none of `names`.
     package func texts(matchingNoneOf names: [String]) throws -> [String] {
-        // Most expressions are plain names, and the set saves matching each of them against every name.
+        // Most expressions are plain names, so a set lookup avoids matching each expression against every name.
         let literals = Set(names)
         return try zip(texts, patterns).filter { text, pattern in
             try !literals.contains(text.filter { $0 != "\\" })
@@ -54,7 +54,7 @@ package struct NamePatterns: Sendable {
         do { return try patterns.contains { try $0.matches(name) } } catch {
             throw ConnectError(
                 .config, "A regular expression cannot be applied to the name '\(name)': \(error)",
-                remedy: "Simplify the expression.")
+                remedy: "Simplify the regular expression.")
         }
     }
 }

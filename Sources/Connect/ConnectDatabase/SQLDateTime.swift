@@ -41,7 +41,7 @@ public struct SQLDateTime: Hashable, Sendable {
         self.init(days: date.daysSince1970, microseconds: time)
     }
 
-    /// Parses a time, such as `03:04:05.6+02`, and applies any offset. The time `24:00:00` has one day.
+    /// Parses a time, such as `03:04:05.6+02`, and applies any offset. The time `24:00:00` becomes one full day.
     public init?(time text: ArraySlice<UInt8>) {
         var scanner = TextScanner(text)
         guard let time = scanner.timeOfDay(), scanner.isAtEnd else { return nil }
@@ -65,7 +65,7 @@ public struct SQLDateTime: Hashable, Sendable {
         appendDate(date, year: date.year.magnitude, to: &text)
     }
 
-    /// Appends the time of day with `digits` fractional digits, or if that is nil with as few as possible.
+    /// Appends the time of day with `digits` fractional digits. If `digits` is nil, trailing zeros are omitted.
     public func appendTime(to text: inout [UInt8], digits: Int? = nil) {
         let seconds = UInt64(microseconds / 1_000_000)
         text.append(decimal: seconds / 3_600, width: 2)
@@ -109,17 +109,17 @@ public struct SQLDateTime: Hashable, Sendable {
 extension TextScanner {
     /// Reads `HH:MM[:SS[.fraction]]` with an optional offset from UTC, as microseconds since midnight in UTC.
     fileprivate mutating func timeOfDay() -> Int64? {
-        guard let seconds = clockSeconds() else { return nil }
+        guard let seconds = readClockSeconds() else { return nil }
         let local = seconds * 1_000_000 + fraction()
         let sign: Int64 = skip("+") ? 1 : skip("-") ? -1 : 0
         guard sign != 0 else {
             _ = skip("Z")
             return local
         }
-        return clockSeconds().map { local - sign * $0 * 1_000_000 }
+        return readClockSeconds().map { local - sign * $0 * 1_000_000 }
     }
 
-    private mutating func clockSeconds() -> Int64? {
+    private mutating func readClockSeconds() -> Int64? {
         guard let hours = number(digitsMax: 3), let minutes = skip(":") ? number(digitsMax: 2) : 0,
             let seconds = skip(":") ? number(digitsMax: 2) : 0
         else { return nil }

@@ -1,8 +1,8 @@
 package import ConnectAPI
 
-/// The problems that do not stop a task. Each is logged once, and the task's status shows the latest of each kind.
+/// The warnings of a task. Each warning is logged once, and the task's status shows the latest warning of each kind.
 package final class TaskWarnings {
-    private struct Kind {
+    private struct WarningGroup {
         let event: String
         var entries: [(subject: String, text: String)] = []
     }
@@ -13,7 +13,7 @@ package final class TaskWarnings {
 
     package let log: PluginLog
     private let report: ([String]) -> Void
-    private var kinds: [Kind] = []
+    private var kinds: [WarningGroup] = []
 
     package init(log: PluginLog, report: @escaping ([String]) -> Void) {
         self.log = log
@@ -30,7 +30,7 @@ package final class TaskWarnings {
     /// - Parameter text: complete sentences that state the subject, the problem and the remedy.
     package func set(_ event: String, about subject: String = "", _ text: String?) {
         let kind = kinds.firstIndex { $0.event == event } ?? kinds.count
-        if kind == kinds.count { kinds.append(Kind(event: event)) }
+        if kind == kinds.count { kinds.append(WarningGroup(event: event)) }
         let index = kinds[kind].entries.firstIndex { $0.subject == subject }
         guard text != index.map({ kinds[kind].entries[$0].text }) else { return }
         if let index { kinds[kind].entries.remove(at: index) }

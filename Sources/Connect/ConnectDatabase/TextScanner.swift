@@ -31,7 +31,7 @@ public struct TextScanner {
         return text[start..<index]
     }
 
-    /// Reads a number without a sign. Returns nil unless it has from 1 to `digitsMax` digits, which is at most 18.
+    /// Reads an unsigned number of 1 to `digitsMax` digits, or returns nil. `digitsMax` must not exceed 18.
     @inlinable public mutating func number(digitsMax: Int) -> Int64? {
         let start = index
         var value: Int64 = 0

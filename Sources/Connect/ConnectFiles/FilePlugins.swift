@@ -1,6 +1,6 @@
 public import ConnectAPI
 
-/// The plug-ins of this module.
+/// The file source, file sink and S3 sink connector plug-ins.
 public enum FilePlugins {
     public static var all: [Plugin] {
         [

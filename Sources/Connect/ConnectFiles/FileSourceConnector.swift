@@ -150,7 +150,7 @@ private final class FileSourceTask: SourceTask {
         guard size >= start else {
             throw ConnectError(
                 .fatal,
-                "The file \(path.text) has \(size) bytes, but \(start) were already read. It was truncated.",
+                "The file \(path.text) was truncated. It has \(size) bytes, but \(start) bytes were already read.",
                 remedy: "Stop the connector and reset its offsets.")
         }
         return size > start

@@ -3,7 +3,7 @@ public import ConnectAPI
 internal import Model
 internal import Ports
 
-/// The plug-ins of this module.
+/// The HTTP sink connector plug-in.
 public enum HTTPPlugins {
     public static var all: [Plugin] { [.sink(HTTPSinkConnector.self)] }
 }
@@ -53,7 +53,8 @@ extension HTTPClientRequest {
             }
             // A configured Content-Length would truncate the request bodies without causing an error.
             guard parts[0].lowercased() != "content-length" else {
-                throw ConfigProblem("headers", "Remove Content-Length. The sink sets it.")
+                throw ConfigProblem(
+                    "headers", "Remove the header Content-Length, which the sink sets itself.")
             }
             headers.append(HTTPHeaderField(parts[0], parts[1]))
         }

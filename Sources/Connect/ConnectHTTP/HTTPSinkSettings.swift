@@ -76,7 +76,7 @@ enum HTTPSinkSettings {
     static let retriedStatuses = ConfigKey.list(
         "retry.on.status.codes", default: ["408", "429", "500-"],
         "The status codes to retry, such as 429 or 500-599."
-    ).map { items throws(InvalidValue) in try items.map(statusRange) }
+    ).map { items throws(InvalidValue) in try items.map(parseStatusRange) }
     static let nullBehavior = ConfigKey<NullBehavior>.choice(
         "behavior.on.null.values", default: .ignore,
         "The handling of tombstones. With delete, the sink sends DELETE.")
@@ -99,7 +99,7 @@ enum HTTPSinkSettings {
         ConfigKey.only("http.proxy.host", ""),
     ]
 
-    /// Returns a problem if the settings skip failed records and expect them in a topic that the sink does not write.
+    /// Returns a problem if the settings skip failed records and name a reporter topic, which the sink does not write.
     static func conflicts(in config: Config) -> [ConfigProblem] {
         let reporter = "reporter.error.topic.name"
         guard config[errorBehavior] != .fail, config.properties[reporter]?.isEmpty == false else {
@@ -111,11 +111,14 @@ enum HTTPSinkSettings {
         return [ConfigProblem(errorBehavior.name, message)]
     }
 
-    private static func statusRange(_ text: String) throws(InvalidValue) -> ClosedRange<Int> {
+    private static func parseStatusRange(_ text: String) throws(InvalidValue) -> ClosedRange<Int> {
         let bounds = text.split(separator: "-", maxSplits: 1, omittingEmptySubsequences: false)
         guard let low = Int(bounds[0]),
             let high = text.hasSuffix("-") ? 999 : Int(bounds[bounds.count - 1]), low <= high
-        else { throw InvalidValue("Each element must be a status code or a range of them.") }
+        else {
+            throw InvalidValue(
+                "Each element must be an HTTP status code, or a range such as 500-599.")
+        }
         return low...high
     }
 }

@@ -11,7 +11,7 @@ final class HTTPSinkTask: SinkTask {
     private typealias Keys = HTTPSinkSettings
 
     /// Consecutive records that share a URL and are sent in one request. Each tombstone forms a batch of its own.
-    private struct Batch {
+    private struct RequestBatch {
         let url: String
         var records: [SinkRecord]
     }
@@ -61,12 +61,12 @@ final class HTTPSinkTask: SinkTask {
     func put(_ records: [SinkRecord]) throws(ConnectError) {
         let (pending, deadline) = (retrier.pending(of: records), retrier.deadline())
         var sentCount = 0
-        for batch in batches(of: pending) {
+        for batch in groupIntoBatches(of: pending) {
             guard sentCount == 0 || context.uptime < deadline else {
                 throw retrier.fail(
                     with: PutRetrier.deadlineReached, after: pending.prefix(sentCount))
             }
-            do { try deliver(batch) } catch {
+            do { try deliverBatch(batch) } catch {
                 throw retrier.fail(
                     with: error, after: pending.prefix(sentCount), minimumDelay: requestedDelay)
             }
@@ -80,8 +80,8 @@ final class HTTPSinkTask: SinkTask {
 
     func stop() {}
 
-    private func batches(of records: [SinkRecord]) -> [Batch] {
-        var batches: [Batch] = []
+    private func groupIntoBatches(of records: [SinkRecord]) -> [RequestBatch] {
+        var batches: [RequestBatch] = []
         for next in records {
             let target = url.render(
                 [next.record.topic, next.record.key.value.javaText].map(PercentEncoding.encode))
@@ -91,15 +91,15 @@ final class HTTPSinkTask: SinkTask {
             {
                 batches[batches.count - 1].records.append(next)
             } else {
-                batches.append(Batch(url: target, records: [next]))
+                batches.append(RequestBatch(url: target, records: [next]))
             }
         }
         return batches
     }
 
     /// Sends a batch. If the failure is permanent or no retries remain, this method applies `behavior.on.error`.
-    private func deliver(_ batch: Batch) throws(ConnectError) {
-        do { try send(batch) } catch {
+    private func deliverBatch(_ batch: RequestBatch) throws(ConnectError) {
+        do { try sendRequest(batch) } catch {
             // Only rejected records go to the dead-letter topic. Otherwise, an outage would send all records there.
             if error.kind == .data, let reporter = context.errantRecordReporter {
                 for record in batch.records { try reporter.report(record, error: error) }
@@ -118,7 +118,7 @@ final class HTTPSinkTask: SinkTask {
         }
     }
 
-    private func send(_ batch: Batch) throws(ConnectError) {
+    private func sendRequest(_ batch: RequestBatch) throws(ConnectError) {
         var request = template
         let first = batch.records[0]
         (request.url, requestedDelay) = (batch.url, .zero)
@@ -136,7 +136,7 @@ final class HTTPSinkTask: SinkTask {
                     remedy: "Change behavior.on.null.values.")
             }
         } else {
-            request.body = try body(of: batch.records)
+            request.body = try requestBody(of: batch.records)
         }
         try checkURL(of: batch)
         let response: HTTPClientResponse?
@@ -149,7 +149,7 @@ final class HTTPSinkTask: SinkTask {
         }
         guard let response else { throw .interrupted }
         if response.isSuccess { return }
-        requestedDelay = response.header("Retry-After").flatMap(delay) ?? .zero
+        requestedDelay = response.header("Retry-After").flatMap(retryDelay) ?? .zero
         let message =
             "The endpoint returned HTTP \(response.status) for offset \(first.offset) of \(first.origin)."
         if retriedStatuses.contains(where: { $0.contains(response.status) }) {
@@ -158,7 +158,7 @@ final class HTTPSinkTask: SinkTask {
         guard response.status >= 400 else {
             throw ConnectError(
                 .failed,
-                "\(message) The task follows no redirect, which could reveal its credentials.",
+                "\(message) The task does not follow redirects, because a redirect could reveal the credentials.",
                 remedy: "Set http.api.url to the final URL.")
         }
         guard ![401, 403, 407].contains(response.status) else {
@@ -169,13 +169,13 @@ final class HTTPSinkTask: SinkTask {
     }
 
     /// Parses the value of Retry-After, which is a number of seconds or a date (RFC 9110, section 10.2.3).
-    private func delay(retryAfter text: String) -> Duration? {
+    private func retryDelay(retryAfter text: String) -> Duration? {
         UInt32(text).map { .seconds($0) }
             ?? Self.dateFormat.parse(text).map { .milliseconds($0 &- context.currentTimeMillis) }
     }
 
     /// Throws if the record's key makes the URL too long, or makes the URL refer to an unintended resource.
-    private func checkURL(of batch: Batch) throws(ConnectError) {
+    private func checkURL(of batch: RequestBatch) throws(ConnectError) {
         let first = batch.records[0]
         let subject = "The key at offset \(first.offset) of \(first.origin)"
         guard batch.url.utf8.count <= Self.urlLengthMax else {
@@ -184,16 +184,16 @@ final class HTTPSinkTask: SinkTask {
                 remedy: "Shorten the key with a transform, or configure a dead-letter topic.")
         }
         let ordinary = url.render(["topic", "key"])
-        func addsSegment(_ text: String) -> Bool {
+        func keyAddsPathSegment(_ text: String) -> Bool {
             segmentCount(of: text, in: batch.url) > segmentCount(of: text, in: ordinary)
         }
         // A server resolves the segments `.` and `..` to another resource, even if they are percent-encoded.
-        if addsSegment(".") || addsSegment("..") {
+        if keyAddsPathSegment(".") || keyAddsPathSegment("..") {
             throw ConnectError(
                 .data, "\(subject) would form the path segment '.' or '..'.",
                 remedy: "Put ${key} into the URL's query, or configure a dead-letter topic.")
         }
-        if first.record.value.value.isNull, addsSegment("") {
+        if first.record.value.value.isNull, keyAddsPathSegment("") {
             throw ConnectError(
                 .data, "\(subject) is empty, so the request could delete a whole collection.",
                 remedy: "Filter the record with a transform, or configure a dead-letter topic.")
@@ -207,7 +207,7 @@ final class HTTPSinkTask: SinkTask {
             .count { $0.elementsEqual(text.utf8) }
     }
 
-    private func body(of records: [SinkRecord]) throws(ConnectError) -> SharedBytes {
+    private func requestBody(of records: [SinkRecord]) throws(ConnectError) -> SharedBytes {
         var body = ByteWriter()
         body.utf8(framing.prefix)
         for (index, next) in records.enumerated() {

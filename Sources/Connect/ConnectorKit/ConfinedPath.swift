@@ -38,14 +38,14 @@ package struct ConfinedPath {
     /// Returns the path with symbolic links resolved. Throws if the path is outside the allowed directories.
     package func resolved() throws(ConnectError) -> String {
         // All failures have the same message, so that an error reveals nothing about files outside the directories.
-        let roots = directories.compactMap(canonical).map { $0 == "/" ? $0 : $0 + "/" }
-        guard let path = canonical(text),
+        let roots = directories.compactMap(canonicalPath).map { $0 == "/" ? $0 : $0 + "/" }
+        guard let path = canonicalPath(text),
             roots.contains(where: { path.utf8.starts(with: $0.utf8) }),
             isRegularOrMissing(path)
         else {
             throw ConnectError(
                 .config,
-                "The path \(text) is not that of a regular file in an existing, allowed directory.",
+                "The path \(text) does not refer to a regular file in an existing, allowed directory.",
                 remedy: "Add the directory to the worker's setting \(Self.setting).")
         }
         return path
@@ -57,7 +57,7 @@ package struct ConfinedPath {
     }
 
     /// Returns the canonical path, or nil if the path cannot be resolved. The cause is dropped so that it cannot leak.
-    private func canonical(_ path: String) -> String? {
+    private func canonicalPath(_ path: String) -> String? {
         do { return try fileSystem.canonicalPath(path) } catch { return nil }
     }
 }

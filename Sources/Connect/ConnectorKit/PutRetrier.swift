@@ -10,7 +10,7 @@ package struct PutRetrier {
     /// The error that ends a `put` at its deadline. This error does not count as a failure.
     package static let deadlineReached = ConnectError(
         .retriable,
-        "The server is slow, so the task has interrupted its batch to remain in the consumer group.",
+        "The destination server is slow, so the task has interrupted its batch to remain in the consumer group.",
         remedy: "No action is needed unless the task's lag grows.")
 
     private static let backoffMax = Duration.seconds(60)

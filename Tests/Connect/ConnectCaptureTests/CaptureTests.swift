@@ -7,7 +7,9 @@ import Testing
 @testable import ConnectCapture
 
 @Suite struct CapturePositionTests {
-    @Test func `a position inside a transaction and a snapshot is restored from its stored offset`()
+    @Test
+    func
+        `a capture position keeps its transaction and snapshot progress when it is stored as an offset`()
         throws
     {
         var position = CapturePosition()
@@ -20,7 +22,7 @@ import Testing
     }
 
     @Test
-    func `a finished Debezium snapshot continues at the slot, and an unfinished snapshot restarts`()
+    func `an offset from Debezium restarts the snapshot only if that snapshot was unfinished`()
         throws
     {
         var offset: SourceOffset = [
@@ -84,7 +86,7 @@ import Testing
     }
 
     @Test
-    func `corrupt text of any type decodes to nil or to a value that is valid for the schema`()
+    func `corrupt PostgreSQL column text never decodes to a value that violates its schema`()
         throws
     {
         let samples = [

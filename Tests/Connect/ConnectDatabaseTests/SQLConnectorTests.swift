@@ -84,7 +84,11 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
         }
     }
 
-    @Test func `a source in timestamp mode repeats the rows of an unfinished timestamp`() throws {
+    @Test
+    func
+        `a SQL source in timestamp mode rereads all rows of a timestamp that it had only partly read`()
+        throws
+    {
         let firstRowAfterRestart: [Int64] = [1, 1, 2, 2, 2, 5]
         for (count, first) in firstRowAfterRestart.enumerated() {
             let (database, context) = (try fiveRows(), RecordingTaskContext())
@@ -94,7 +98,9 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
         }
     }
 
-    @Test func `a source resumes at an offset that is stored without a protocol version`() throws {
+    @Test func `a SQL source resumes at an offset whose source partition has no protocol version`()
+        throws
+    {
         let context = RecordingTaskContext()
         context.storedOffsets[["table": .string("t")]] = ["incrementing": .int64(3)]
         #expect(try read(.max, mode: "incrementing", from: fiveRows(), context) == [4, 5])
@@ -121,7 +127,7 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
             records)
     }
 
-    @Test func `a batch that contains a rejected record writes no row`() throws {
+    @Test func `the SQL sink writes no row of a batch that contains a rejected record`() throws {
         let database = try openDatabase("CREATE TABLE t (id int PRIMARY KEY, name text NOT NULL)")
         let error = #expect(throws: SQLError.self) {
             try upsert([record(1, .string("a")), record(2, .null)], into: database)
@@ -138,7 +144,9 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
         #expect(context.warnings.isEmpty)
     }
 
-    @Test func `validation rejects a primary key mode that the other settings cannot use`() throws {
+    @Test func `SQL sink validation rejects a primary key mode that conflicts with other settings`()
+        throws
+    {
         let cases: [(properties: [String: String], isValid: Bool)] = [
             (["delete.enabled": "true", "pk.mode": "record_key"], true),
             (["delete.enabled": "true", "pk.mode": "record_value"], false),

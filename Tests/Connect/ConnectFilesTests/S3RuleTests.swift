@@ -17,7 +17,9 @@ struct S3RuleTests {
             origin: SinkPartition(topic: "orders", partition: 2), offset: 42)
     }
 
-    @Test func `a batch ends at the next scheduled time, counted from local midnight`() throws {
+    @Test func `an S3 batch ends at the next scheduled rotation, counted from local midnight`()
+        throws
+    {
         let hour: Int64 = 3_600_000
         let schedule = ["rotate.schedule.interval.ms": "\(5 * hour)"]
         let cases: [(settings: [String: String], now: Int64, deadline: Int64)] = [
@@ -37,7 +39,8 @@ struct S3RuleTests {
         }
     }
 
-    @Test func `a partition field that could leave its directory is a data error`() throws {
+    @Test func `a partition field value that would escape its S3 directory is a data error`() throws
+    {
         var partitioner = try Partitioner(
             config(["partitioner.class": "FieldPartitioner", "partition.field.name": "f"]))
         let cases: [(field: Value, directory: String?)] = [

@@ -49,7 +49,7 @@ import TimeFormats
         #expect(partitions.count == 2)
     }
 
-    @Test func `validation reports every invalid setting and reveals no password`() throws {
+    @Test func `validation reports every invalid setting without revealing a password`() throws {
         let secret = ConfigKey.password("key", "").require("The value is too short.") {
             $0.value.count > 7
         }
@@ -67,7 +67,7 @@ import TimeFormats
     }
 
     @Test
-    func `the plug-in registry resolves short names and lists alternatives to an unknown name`()
+    func `the plug-in registry resolves a short name only among plug-ins of the requested type`()
         throws
     {
         for name in ["Json", "JsonConverter", "org.apache.kafka.connect.json.JsonConverter"] {
@@ -79,7 +79,8 @@ import TimeFormats
         #expect(error?.remedy?.split(separator: ",").count == 3)
     }
 
-    @Test func `an interruption runs only the handlers that are active`() {
+    @Test func `interrupting a task runs only the interruption handlers that are still registered`()
+    {
         let (interruption, active, finished) = (Interruption(), Interruption(), Interruption())
         interruption.withHandler(finished.request, during: {})
         interruption.withHandler(active.request, during: interruption.request)
@@ -99,7 +100,7 @@ import TimeFormats
             ("Asia/Kolkata", 0, "1970-01-01 05:30:00 +05:30"),
             ("GMT-5", 0, "1969-12-31 19:00:00 -05:00"),
         ] as [(String, Int64, String)])
-    func `a time zone applies its transitions and its recurring rule`(
+    func `a time zone returns the correct UTC offset across daylight saving changes`(
         id: String, seconds: Int64, text: String
     ) throws {
         let (zone, instant) = (try #require(TimeZone(id: id)), seconds * 1_000)
@@ -109,7 +110,7 @@ import TimeFormats
         #expect(zone.millis(fromLocal: instant + zone.offset(atMillis: instant)) == instant)
     }
 
-    @Test func `a time zone name cannot refer to another file`() {
+    @Test func `a time zone name cannot refer to a file outside the time zone database`() {
         #expect(
             ["../../../etc/localtime", "Europe", "", "Mars/Base", "+25:00"].compactMap(
                 TimeZone.init

@@ -25,7 +25,8 @@ import Testing
                 .kind == .data)
     }
 
-    @Test func `infinity and the order of schemaless members survive a round trip through JSON`()
+    @Test
+    func `a round trip through the JSON converter preserves values that Kafka Connect alters`()
         throws
     {
         let members = Value.map([MapEntry("b", .null), MapEntry("a", .null)])
@@ -34,7 +35,9 @@ import Testing
         }
     }
 
-    @Test func `a small record that its defaults or field names would make huge is a data error`()
+    @Test
+    func
+        `a small record is a data error if its defaults or field names would expand it beyond the limit`()
         throws
     {
         let long = String(repeating: "x", count: 300_000)
@@ -76,22 +79,25 @@ import Testing
     }
 
     @Test(arguments: ["12:30", "1,2", "[1] and more", String(repeating: "[", count: 100_000)])
-    func `a header that only starts with a literal remains a string`(text: String) {
+    func `a header value with extra text after a literal is read as a string`(text: String) {
         #expect(SchemaAndValue(inferringFrom: text) == SchemaAndValue(.string, .string(text)))
     }
 
     @Test(arguments: [Value.array([.string(#"a"b\c"#)]), .date(-719_162), .timestamp(-1)])
-    func `escaped strings and times before 1970 survive a round trip through a header`(value: Value)
-    {
+    func `the header converter reads back the same value that it wrote`(value: Value) {
         #expect(SchemaAndValue(inferringFrom: value.literalText).value == value)
     }
 
-    @Test func `dates before 1582 use the Gregorian calendar, and bytes become Base64 text`() {
+    @Test
+    func
+        `values are converted to text in standard formats where Kafka Connect uses Java's formats`()
+    {
         #expect(Value.date(-719_162).literalText == "0001-01-01")
         #expect(Value.bytes([1, 2]).javaText == "AQI=")
     }
 
-    @Test func `the results of masking a decimal and of casting a timestamp match their schemas`()
+    @Test
+    func `a transform returns a value that matches its schema when the input has a logical type`()
         throws
     {
         let row = Struct(

@@ -39,7 +39,7 @@ final class PostgresConnector: SourceConnector {
                 return []
             }
             let message =
-                "The server's wal_level is \(level ?? "unknown"). Set it to logical and restart the server."
+                "The server's wal_level is \(level ?? "unknown"). Set wal_level=logical and restart the server."
             return [ConfigProblem(PostgresKeys.host.name, message)]
         } catch {
             let key =

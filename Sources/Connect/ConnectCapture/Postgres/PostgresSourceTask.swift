@@ -4,7 +4,7 @@ internal import SQLClient
 
 /// The task of `PostgresConnector`. It forms batches, stores offsets, confirms them to the server, and reconnects.
 ///
-/// The slot never gets ahead of the stored offset, because only `commit` advances it.
+/// The replication slot is never ahead of the stored offset, because only `commit` advances the slot.
 final class PostgresSourceTask: SourceTask {
     private typealias Keys = PostgresKeys
 
@@ -65,7 +65,7 @@ final class PostgresSourceTask: SourceTask {
             try context.interruption.cancelling(cancellation) { try fillBatch() }
             consecutiveFailures = 0
         } catch {
-            // A step changes the events and the position together, so a new session can resume there.
+            // A step changes the events and the position together, so a new session can resume at the position.
             session?.recordProgress(in: &position)
             session = nil
             guard error.isRetriable else { throw error }
@@ -119,7 +119,8 @@ final class PostgresSourceTask: SourceTask {
     /// Checks the publication periodically, because the stream does not report created, renamed or dropped tables.
     private func checkPublicationIfDue(_ session: CaptureSession) throws {
         guard context.uptime >= nextPublicationCheck else { return }
-        try PublicationCheck(settings: settings, catalog: session.catalog, warnings: warnings).run()
+        try PublicationCheck(settings: settings, catalog: session.catalog, warnings: warnings)
+            .updateWarnings()
         nextPublicationCheck =
             context.uptime + max(idleInterval * Self.idleIntervalsPerCheck, .seconds(1))
     }
@@ -152,23 +153,25 @@ final class PostgresSourceTask: SourceTask {
         return records
     }
 
-    func keepAlive() throws(ConnectError) { try updateStatus { try session?.stream?.keepAlive() } }
+    func keepAlive() throws(ConnectError) {
+        try sendStatusUpdate { try session?.stream?.keepAlive() }
+    }
 
     func commit(_ offsets: [SourcePartition: SourceOffset]) throws(ConnectError) {
         stored = LSN(offsets[writer.partition]?["lsn_commit"]) ?? stored
-        try updateStatus(confirmStoredPosition)
+        try sendStatusUpdate(confirmStoredPosition)
     }
 
     private func confirmStoredPosition() throws {
-        // After a gap, the stored offset may belong to another history of the server, and be ahead of the position.
+        // After the server was restored from a backup, the stored offset may be ahead of the current position.
         guard let stored, stored <= position.commit ?? .zero, settings[Keys.flushMode] != .manual,
             settings[Keys.flushesLSN]
         else { return }
         try session?.stream?.confirm(stored)
     }
 
-    /// Sends a status update. After a connection failure, the next poll reconnects and sends it again.
-    private func updateStatus(_ send: () throws -> Void) throws(ConnectError) {
+    /// Sends a status update. After a connection failure, the next poll reconnects and resends the update.
+    private func sendStatusUpdate(_ send: () throws -> Void) throws(ConnectError) {
         do { try context.interruption.cancelling(cancellation, during: send) } catch {
             session = nil
             guard error.isRetriable || error.kind == .interrupted else { throw error }

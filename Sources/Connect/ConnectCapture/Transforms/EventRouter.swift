@@ -4,14 +4,14 @@ internal import Patterns
 /// Debezium's outbox router, which turns each row inserted into an outbox table into an event of its own topic.
 final class EventRouter: Transformation {
     private enum UpdateBehavior: String, CaseIterable { case warn, error, fatal }
-    private enum MissingBehavior: String, CaseIterable { case error, ignore }
+    private enum MissingColumnBehavior: String, CaseIterable { case error, ignore }
     private enum NullBehavior: String, CaseIterable {
         case ignore
         case optionalBytes = "optional_bytes"
     }
 
     /// An entry of `table.fields.additional.placement`, such as `type:header:eventType`.
-    private struct Placement {
+    private struct ColumnPlacement {
         enum Target: String { case header, envelope, partition }
 
         let column: String
@@ -49,8 +49,8 @@ final class EventRouter: Transformation {
         static let placements = ConfigKey.list(
             "table.fields.additional.placement", default: [],
             "Further columns, such as type:header:eventType."
-        ).map { texts throws(InvalidValue) in try texts.map(Placement.init) }
-        static let missing = ConfigKey<MissingBehavior>.choice(
+        ).map { texts throws(InvalidValue) in try texts.map(ColumnPlacement.init) }
+        static let missing = ConfigKey<MissingColumnBehavior>.choice(
             "table.field.additional.missing", default: .error,
             "The reaction to a further column that does not exist.")
         static let failsOnMissing = ConfigKey.boolean(
@@ -96,7 +96,7 @@ final class EventRouter: Transformation {
             id: String, key: String, payload: String, route: String, timestamp: String?,
             version: String?
         )
-    private let placements: [Placement]
+    private let placements: [ColumnPlacement]
     private let ignoresMissing: Bool
     private let failsOnUpdate: Bool
     private let writesTombstones: Bool
@@ -130,18 +130,20 @@ final class EventRouter: Transformation {
         guard !isUpdate || !failsOnUpdate else {
             throw ConnectError(
                 .data, "A row of the outbox table was updated.",
-                remedy: "Only insert and delete its rows.")
+                remedy: "Use only INSERT and DELETE statements on the outbox table.")
         }
         guard !isUpdate, let row = envelope["after"]?.struct else { return nil }
-        guard let route = try column(columns.route, of: row).value.string else {
+        guard let route = try requireColumn(columns.route, of: row).value.string else {
             throw ConnectError(
-                .data, "The outbox row's column '\(columns.route)' has no text to name a topic.")
+                .data,
+                "The outbox row's column '\(columns.route)' names the topic, but is null or not a string."
+            )
         }
         var record = ConnectRecord(
-            topic: try topic(for: route), key: try column(columns.key, of: row),
-            value: try column(columns.payload, of: row),
-            timestamp: try timestamp(of: row) ?? envelope["ts_ms"]?.integer,
-            headers: input.headers + [Header("id", try column(columns.id, of: row))])
+            topic: try destinationTopic(for: route), key: try requireColumn(columns.key, of: row),
+            value: try requireColumn(columns.payload, of: row),
+            timestamp: try eventTimestamp(of: row) ?? envelope["ts_ms"]?.integer,
+            headers: input.headers + [Header("id", try requireColumn(columns.id, of: row))])
         let isEmpty =
             record.value.value.isNull || record.value.value.string?.trimmedAsInJava.isEmpty == true
         // A payload that cannot be expanded stays text, as in Debezium.
@@ -152,7 +154,7 @@ final class EventRouter: Transformation {
         }
         var members = [(name: "payload", contents: record.value)]
         for placement in placements where !ignoresMissing || row[placement.column] != nil {
-            let contents = try column(placement.column, of: row)
+            let contents = try requireColumn(placement.column, of: row)
             switch placement.target {
             case .header: record.headers.append(Header(placement.alias, contents))
             case .envelope: members.append((placement.alias, contents))
@@ -162,12 +164,14 @@ final class EventRouter: Transformation {
         if isEmpty && writesTombstones {
             record.value = .null
         } else if placements.contains(where: { $0.target == .envelope }) {
-            record.value = try wrap(members, row: row, route: route)
+            record.value = try makeEnvelope(members, row: row, route: route)
         }
         return record
     }
 
-    private func column(_ name: String, of row: Struct) throws(ConnectError) -> SchemaAndValue {
+    private func requireColumn(_ name: String, of row: Struct) throws(ConnectError)
+        -> SchemaAndValue
+    {
         guard let field = row.schema.field(name) else {
             throw ConnectError(
                 .data, "The row \(row.schema) has no column '\(name)'.",
@@ -178,7 +182,7 @@ final class EventRouter: Transformation {
         return SchemaAndValue(field.schema, row.valueOrDefault(field))
     }
 
-    private func topic(for route: String) throws(ConnectError) -> String {
+    private func destinationTopic(for route: String) throws(ConnectError) -> String {
         do {
             return try pattern.matches(route)
                 ? pattern.replacing(in: route, with: replacement, all: false) : route
@@ -187,9 +191,9 @@ final class EventRouter: Transformation {
         }
     }
 
-    private func timestamp(of row: Struct) throws(ConnectError) -> Int64? {
+    private func eventTimestamp(of row: Struct) throws(ConnectError) -> Int64? {
         guard let name = columns.timestamp else { return nil }
-        let contents = try column(name, of: row)
+        let contents = try requireColumn(name, of: row)
         switch (contents.schema?.name, contents.value) {
         case (_, .null): return nil
         case (_, .timestamp(let time)), ("io.debezium.time.Timestamp", .int64(let time)):
@@ -203,7 +207,7 @@ final class EventRouter: Transformation {
     }
 
     /// Returns a struct with the payload and the additional columns. The schema's name includes the route.
-    private func wrap(
+    private func makeEnvelope(
         _ members: [(name: String, contents: SchemaAndValue)], row: Struct, route: String
     ) throws(ConnectError) -> SchemaAndValue {
         guard Set(members.map(\.name)).count == members.count else {
@@ -214,7 +218,9 @@ final class EventRouter: Transformation {
         parts.insert(route, at: max(parts.count - 1, 0))
         var builder = SchemaBuilder(.struct, name: parts.joined(separator: "."))
         if let name = columns.version {
-            builder.version = try column(name, of: row).value.integer.map { Int32(clamping: $0) }
+            builder.version = try requireColumn(name, of: row).value.integer.map {
+                Int32(clamping: $0)
+            }
         }
         for member in members {
             builder.addField(member.name, member.contents.schema ?? .optionalString)

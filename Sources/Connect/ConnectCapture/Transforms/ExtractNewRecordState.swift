@@ -36,7 +36,7 @@ final class ExtractNewRecordState: Transformation {
         }
 
         /// Returns the indexes that lead from an envelope to the field, and the field's optional schema.
-        func resolve(in envelope: Schema) -> Addition? {
+        func resolve(in envelope: Schema) -> AddedField? {
             let outer = parent.flatMap(envelope.field)
             let inner = outer?.schema.field(field)
             guard let found = inner ?? envelope.field(field) else { return nil }
@@ -44,13 +44,13 @@ final class ExtractNewRecordState: Transformation {
                 $0.isOptional = true
                 $0.defaultValue = .null
             }
-            return Addition(
+            return AddedField(
                 name: name, parent: inner == nil ? nil : outer?.index, index: found.index,
                 schema: schema)
         }
     }
 
-    private struct Addition {
+    private struct AddedField {
         let name: String
         let parent: Int?
         let index: Int
@@ -62,11 +62,11 @@ final class ExtractNewRecordState: Transformation {
     }
 
     /// The output schema and the field lookups, which the transform computes once for each envelope schema.
-    private struct Plan {
+    private struct ExtractionPlan {
         let before: Field
         let after: Field
-        let fields: [Addition]
-        let headers: [Addition]
+        let fields: [AddedField]
+        let headers: [AddedField]
         let output: Schema
     }
 
@@ -114,7 +114,7 @@ final class ExtractNewRecordState: Transformation {
     private let headers: [FieldReference]
     /// The headers that were added to the last delete event. The tombstone that follows gets the same headers.
     private var deleteHeaders: [Header] = []
-    private var plans = SchemaCache<Plan?>()
+    private var plans = SchemaCache<ExtractionPlan?>()
 
     private var rewrites: Bool { mode == .rewrite || mode == .rewriteWithTombstone }
 
@@ -185,7 +185,7 @@ final class ExtractNewRecordState: Transformation {
     }
 
     /// Returns the plan for an envelope schema, or nil if the schema does not describe a change event.
-    private func plan(for envelope: Schema) throws(ConnectError) -> Plan? {
+    private func extractionPlan(for envelope: Schema) throws(ConnectError) -> ExtractionPlan? {
         guard envelope.isChangeEvent, let before = envelope.field("before"),
             let after = envelope.field("after"),
             after.schema.kind == .struct
@@ -197,10 +197,10 @@ final class ExtractNewRecordState: Transformation {
         for addition in additions { output.addField(addition.name, addition.schema) }
         guard Set(output.fields.map(\.name)).count == output.fields.count else {
             throw ConnectError(
-                .data, "An added field has the name of another field.",
+                .data, "An entry of add.fields has the same name as another field of the record.",
                 remedy: "Change add.fields.prefix.")
         }
-        return Plan(
+        return ExtractionPlan(
             before: before, after: after, fields: additions,
             headers: headers.compactMap { $0.resolve(in: envelope) },
             output: output.build())

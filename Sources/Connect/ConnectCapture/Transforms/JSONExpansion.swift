@@ -16,16 +16,16 @@ struct JSONExpansion {
     func expand(_ text: String, name: String) -> SchemaAndValue? {
         do {
             let json = try JSONValue(parsing: text, options: .init(allowsDuplicateNames: false))
-            guard json.members != nil, let schema = try schema(of: json, name: name) else {
+            guard json.members != nil, let schema = try inferSchema(of: json, name: name) else {
                 return nil
             }
-            return SchemaAndValue(schema, value(of: json, schema: schema))
+            return SchemaAndValue(schema, connectValue(of: json, schema: schema))
         } catch {
             return nil
         }
     }
 
-    private func schema(of json: JSONValue, name: String) throws(InferenceFailure) -> Schema? {
+    private func inferSchema(of json: JSONValue, name: String) throws(InferenceFailure) -> Schema? {
         switch json {
         case .null: return keepsNulls ? .optionalBytes : nil
         case .bool: return .optionalBoolean
@@ -37,9 +37,9 @@ struct JSONExpansion {
             var merged: Schema?
             var isMixed = false
             for element in elements where element != .null {
-                guard let next = try schema(of: element, name: name) else { continue }
+                guard let next = try inferSchema(of: element, name: name) else { continue }
                 isMixed = isMixed || next != merged ?? next
-                merged = try merge(merged ?? next, next)
+                merged = try mergeSchemas(merged ?? next, next)
             }
             // Debezium makes the element schema required if an array contains objects with different members.
             let isRequired = merged?.kind == .struct && isMixed && !elements.contains(.null)
@@ -48,7 +48,7 @@ struct JSONExpansion {
             guard members.count <= Self.fieldsMax else { throw InferenceFailure() }
             var builder = SchemaBuilder(.struct, name: name, isOptional: true)
             for member in members {
-                if let field = try schema(of: member.value, name: "\(name).\(member.name)") {
+                if let field = try inferSchema(of: member.value, name: "\(name).\(member.name)") {
                     builder.addField(member.name, field)
                 }
             }
@@ -57,17 +57,18 @@ struct JSONExpansion {
     }
 
     /// Returns a schema that accepts the values of both `a` and `b`. A bytes schema represents only JSON null.
-    private func merge(_ a: Schema, _ b: Schema) throws(InferenceFailure) -> Schema {
+    private func mergeSchemas(_ a: Schema, _ b: Schema) throws(InferenceFailure) -> Schema {
         if a == b || b.kind == .bytes { return a }
         if a.kind == .bytes { return b }
         if let left = a.valueSchema, let right = b.valueSchema {
-            return .array(of: try merge(left, right)).optional()
+            return .array(of: try mergeSchemas(left, right)).optional()
         }
         guard a.kind == .struct, b.kind == .struct else { throw InferenceFailure() }
         var builder = SchemaBuilder(.struct, name: a.name, isOptional: true)
         for field in a.fields {
             builder.addField(
-                field.name, try merge(field.schema, b.field(field.name)?.schema ?? field.schema))
+                field.name,
+                try mergeSchemas(field.schema, b.field(field.name)?.schema ?? field.schema))
         }
         for field in b.fields where a.field(field.name) == nil {
             builder.addField(field.name, field.schema)
@@ -76,7 +77,7 @@ struct JSONExpansion {
         return builder.build()
     }
 
-    private func value(of json: JSONValue, schema: Schema) -> Value {
+    private func connectValue(of json: JSONValue, schema: Schema) -> Value {
         switch json {
         case .null: .null
         case .bool(let flag): .boolean(flag)
@@ -86,14 +87,14 @@ struct JSONExpansion {
                 ?? .float64(Double(number.text) ?? .nan)
         case .array(let elements):
             schema.valueSchema.map { element in
-                .array(elements.map { value(of: $0, schema: element) })
+                .array(elements.map { connectValue(of: $0, schema: element) })
             } ?? .null
         case .object:
             .struct(
                 Struct(
                     schema,
                     values: schema.fields.map {
-                        value(of: json[$0.name] ?? .null, schema: $0.schema)
+                        connectValue(of: json[$0.name] ?? .null, schema: $0.schema)
                     }))
         }
     }

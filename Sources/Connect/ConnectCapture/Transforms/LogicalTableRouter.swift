@@ -3,7 +3,7 @@ internal import Patterns
 
 /// Debezium's transform that routes the events of several tables, such as partitions or shards, to one topic.
 final class LogicalTableRouter: Transformation {
-    private struct Rule {
+    private struct TopicRewriteRule {
         let pattern: CapturingPattern
         let replacement: Replacement
 
@@ -25,7 +25,7 @@ final class LogicalTableRouter: Transformation {
     }
 
     /// The destination of one original topic, and the schemas that have been renamed for it.
-    private final class Route {
+    private final class TopicRoute {
         let topic: String
         /// The value of the field that distinguishes the keys of different tables.
         let origin: String
@@ -59,16 +59,16 @@ final class LogicalTableRouter: Transformation {
 
     /// The transform's old and current class names. The two plug-ins differ in the default of `key.field.name`.
     static let plugins = [
-        plugin("ByLogicalTableRouter", field: "__dbz__physicalTableIdentifier"),
-        plugin("ToLogicalTopicRouter", field: "__dbz__sourceIdentifier"),
+        makePlugin("ByLogicalTableRouter", field: "__dbz__physicalTableIdentifier"),
+        makePlugin("ToLogicalTopicRouter", field: "__dbz__sourceIdentifier"),
     ]
 
-    private let topicRule: Rule
-    private let originRule: Rule?
+    private let topicRule: TopicRewriteRule
+    private let originRule: TopicRewriteRule?
     /// The name of the field that the router adds to each key, or nil if keys stay unchanged.
     private let originField: String?
     private let schemaNames: NameAdjustment
-    private var routes: [String: Route?] = [:]
+    private var routes: [String: TopicRoute?] = [:]
 
     private init(_ config: Config, field: String) throws(ConnectError) {
         let replacement = config[Self.originReplacement]
@@ -76,8 +76,8 @@ final class LogicalTableRouter: Transformation {
         guard !isDerived || !replacement.isEmpty else {
             throw ConnectError(.config, "The setting key.field.regex needs key.field.replacement.")
         }
-        topicRule = Rule(config[Self.topicPattern], config[Self.topicReplacement])
-        originRule = config[Self.originPattern].map { Rule($0, replacement) }
+        topicRule = TopicRewriteRule(config[Self.topicPattern], config[Self.topicReplacement])
+        originRule = config[Self.originPattern].map { TopicRewriteRule($0, replacement) }
         originField = config[Self.extendsKeys] ? field : nil
         schemaNames = config[Self.schemaNames]
     }
@@ -106,18 +106,18 @@ final class LogicalTableRouter: Transformation {
             envelopeSchema(schema, topic: route.topic)
         }
         let values = zip(schema.fields, envelope.values).map { field, value in
-            guard Self.isRow(field), let row = value.struct else { return value }
+            guard Self.isRowField(field), let row = value.struct else { return value }
             return .struct(Struct(field.schema, values: row.values))
         }
         record.value = SchemaAndValue(Struct(schema, values: values))
         return record
     }
 
-    private func route(for topic: String) throws(ConnectError) -> Route? {
+    private func route(for topic: String) throws(ConnectError) -> TopicRoute? {
         if let known = routes[topic] { return known }
-        var route: Route?
+        var route: TopicRoute?
         if let target = try topicRule.apply(to: topic), !target.isEmpty {
-            route = Route(topic: target, origin: try originRule?.apply(to: topic) ?? topic)
+            route = TopicRoute(topic: target, origin: try originRule?.apply(to: topic) ?? topic)
         }
         if routes.count >= Self.routesMax { routes.removeAll() }
         routes[topic] = .some(route)
@@ -131,34 +131,35 @@ final class LogicalTableRouter: Transformation {
                 remedy: "Change key.field.name.")
         }
         return schema.modified { builder in
-            builder.name = name("Key", topic: topic)
+            builder.name = schemaName("Key", topic: topic)
             if let originField { builder.addField(originField, .string) }
         }
     }
 
     private func envelopeSchema(_ schema: Schema, topic: String) -> Schema {
         var builder = SchemaBuilder(.struct, metadataOf: schema)
-        builder.name = name("Envelope", topic: topic)
+        builder.name = schemaName("Envelope", topic: topic)
         builder.isOptional = schema.isOptional
         for field in schema.fields {
             builder.addField(
                 field.name,
-                Self.isRow(field)
-                    ? field.schema.modified { $0.name = name("Value", topic: topic) } : field.schema
+                Self.isRowField(field)
+                    ? field.schema.modified { $0.name = schemaName("Value", topic: topic) }
+                    : field.schema
             )
         }
         return builder.build()
     }
 
-    private func name(_ suffix: String, topic: String) -> String {
+    private func schemaName(_ suffix: String, topic: String) -> String {
         schemaNames.adjust("\(topic).\(suffix)", allowsDots: true)
     }
 
-    private static func isRow(_ field: Field) -> Bool {
+    private static func isRowField(_ field: Field) -> Bool {
         field.schema.kind == .struct && (field.name == "before" || field.name == "after")
     }
 
-    private static func plugin(_ className: String, field: String) -> Plugin {
+    private static func makePlugin(_ className: String, field: String) -> Plugin {
         let fieldName = ConfigKey.string(
             "key.field.name", default: field, "The name of the added field.")
         return Plugin(

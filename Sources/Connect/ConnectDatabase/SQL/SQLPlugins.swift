@@ -1,6 +1,6 @@
 public import ConnectAPI
 
-/// The plug-ins of this module.
+/// The SQL source and SQL sink connector plug-ins.
 public enum SQLPlugins {
     public static let all: [Plugin] = [
         .source(SQLSourceConnector.self), .sink(SQLSinkConnector.self),

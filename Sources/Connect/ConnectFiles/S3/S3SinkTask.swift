@@ -37,13 +37,13 @@ final class S3SinkTask: SinkTask {
         do {
             for record in pending {
                 if (writtenCount + 1).isMultiple(of: Self.recordsPerMemoryCheck) {
-                    try limitMemory(now: now)
+                    try enforceMemoryLimit(now: now)
                 }
                 try write(record, now: now)
                 writtenCount += 1
             }
             for writer in sortedWriters { try writer.rotateIfDue(now: now) }
-            try limitMemory(now: now)
+            try enforceMemoryLimit(now: now)
         } catch {
             if writtenCount > 0 || client.hasProgressed { retrier.resetFailures() }
             throw retrier.fail(with: error, after: pending.prefix(writtenCount))
@@ -87,7 +87,8 @@ final class S3SinkTask: SinkTask {
     private func encode(_ next: SinkRecord, now: Int64) throws(ConnectError) -> EncodedRecord {
         guard !next.record.value.value.isNull else {
             throw ConnectError(
-                .data, "The record is a tombstone.", remedy: "Set behavior.on.null.values=ignore.")
+                .data, "The record is a tombstone.",
+                remedy: "To skip tombstones, set behavior.on.null.values=ignore.")
         }
         let time = policy.needsTime ? try partitioner.time(of: next.record, now: now) : 0
         let directory = try partitioner.directory(of: next, time: time)
@@ -104,7 +105,7 @@ final class S3SinkTask: SinkTask {
         return writer
     }
 
-    private func limitMemory(now: Int64) throws(ConnectError) {
+    private func enforceMemoryLimit(now: Int64) throws(ConnectError) {
         var isOverLimit: Bool { writers.values.reduce(0) { $0 + $1.memorySize } > bufferMax }
         guard isOverLimit else { return }
         // During a `put`, other partitions may still hold full batches. Completing these batches frees memory.
@@ -118,7 +119,7 @@ final class S3SinkTask: SinkTask {
         guard isOverLimit else { return }
         throw ConnectError(
             .fatal,
-            "The incomplete objects need more than s3.buffer.bytes.max (\(bufferMax) bytes).",
+            "The open S3 objects need more memory than s3.buffer.bytes.max (\(bufferMax) bytes).",
             remedy:
                 "Raise that limit, or set rotate.schedule.interval.ms, which lets the task complete objects early."
         )

@@ -4,21 +4,22 @@ public import ConnectAPI
 public enum ConverterPlugins {
     /// Every converter for keys and values, each also as a header converter, and `SimpleHeaderConverter`.
     public static var all: [Plugin] {
-        let json = plugins(JSONConverter.descriptor) { config throws(ConnectError) in
+        let json = converterAndHeaderPlugins(JSONConverter.descriptor) {
+            config throws(ConnectError) in
             try JSONConverter(config)
         }
-        let text = plugins(StringConverter.descriptor) {
+        let text = converterAndHeaderPlugins(StringConverter.descriptor) {
             StringConverter(encoding: $0[StringConverter.encoding])
         }
         let binary = BinaryConverter.variants.flatMap { descriptor, schema in
-            plugins(descriptor) { _ in BinaryConverter(schema: schema) }
+            converterAndHeaderPlugins(descriptor) { _ in BinaryConverter(schema: schema) }
         }
         let header = Plugin(
             SimpleHeaderConverter.descriptor, .headerConverter { _ in SimpleHeaderConverter() })
         return json + text + binary + [header]
     }
 
-    private static func plugins(
+    private static func converterAndHeaderPlugins(
         _ descriptor: PluginDescriptor,
         make: @escaping @Sendable (Config) throws(ConnectError) -> any Converter & HeaderConverter
     ) -> [Plugin] {

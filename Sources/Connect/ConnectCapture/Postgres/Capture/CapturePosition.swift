@@ -40,15 +40,17 @@ struct CapturePosition: Equatable {
         if let key = keys.first(where: {
             offset[$0].map { !$0.isNull && ($0.integer ?? -1) < 0 } == true
         }) {
-            throw Self.invalid("\(key) is not a positive integer")
+            throw Self.invalidOffsetError("\(key) is not a positive integer")
         }
         ownsSlotPosition = offset[Self.countKey] != nil
-        guard ownsSlotPosition || offset["lsn"] != nil else { throw Self.invalid("it has no lsn") }
+        guard ownsSlotPosition || offset["lsn"] != nil else {
+            throw Self.invalidOffsetError("it has no field lsn")
+        }
         time = offset["ts_usec"]?.integer ?? 0
         let type = offset["messageType"]?.string
         let processed = LSN(offset["lsn_proc"])
         if let processed, let id = offset["txId"]?.integer, type != "COMMIT" {
-            // Debezium does not count the changes that share an LSN. A count of 1 may repeat rows, but loses no row.
+            // Debezium does not count the changes that share an LSN. Assuming 1 may repeat rows, but loses no row.
             let count = offset[Self.countKey]?.integer ?? (type == "BEGIN" ? 0 : 1)
             partial = Partial(
                 transactionID: UInt32(truncatingIfNeeded: id), lsn: count == 0 ? .zero : processed,
@@ -60,16 +62,17 @@ struct CapturePosition: Equatable {
             LSN(offset["lsn_commit"])
             ?? LSN(offset["lsn"]).map { partial != nil || isSnapshot ? .zero : $0 }
         if let text = offset[Self.snapshotsKey]?.string {
-            snapshots = try Self.list(text).map(SnapshotRequest.init(stored:))
+            snapshots = try Self.parseSnapshotList(text).map(SnapshotRequest.init(stored:))
         } else if isSnapshot, offset["snapshot"] != .string("BLOCKING"),
             offset["snapshot_completed"] != .boolean(true),
             offset["last_snapshot_record"] != .boolean(true)
         {
-            // Debezium does not record how far its snapshot got.
+            // Debezium does not store the progress of a snapshot, so an unfinished snapshot starts again.
             self = CapturePosition()
             snapshots = [SnapshotRequest(.initial)]
         } else if let text = offset["incremental_snapshot_collections"]?.string {
-            snapshots = SnapshotRequest.requests(debeziumCollections: try Self.list(text))
+            snapshots = SnapshotRequest.requests(
+                debeziumCollections: try Self.parseSnapshotList(text))
         }
     }
 
@@ -96,15 +99,15 @@ struct CapturePosition: Equatable {
         return offset
     }
 
-    private static func list(_ text: String) throws(ConnectError) -> [JSONValue] {
+    private static func parseSnapshotList(_ text: String) throws(ConnectError) -> [JSONValue] {
         do { return try JSONValue(parsing: text).array ?? [] } catch {
-            throw invalid("its list of snapshots is \(error)")
+            throw invalidOffsetError("its list of snapshots is \(error)")
         }
     }
 
-    private static func invalid(_ reason: String) -> ConnectError {
+    private static func invalidOffsetError(_ reason: String) -> ConnectError {
         ConnectError(
-            .fatal, "The offset is invalid, because \(reason).",
+            .fatal, "The connector's offset is invalid, because \(reason).",
             remedy: "Stop the connector and correct or reset its offset.")
     }
 }

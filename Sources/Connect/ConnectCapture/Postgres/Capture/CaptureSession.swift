@@ -93,7 +93,7 @@ final class CaptureSession {
             try context.sleep(for: limit)
             return .idle
         }
-        switch try read(stream, waiting: limit) {
+        switch try readReplicationMessage(stream, waiting: limit) {
         case nil: return .idle
         case .keepAlive(let sent, let requestsReply):
             if !decoder.isInTransaction { position.commit = max(position.commit ?? .zero, sent) }
@@ -101,7 +101,7 @@ final class CaptureSession {
         case .data(let lsn):
             var fields = PgOutputReader(message, from: PostgresReplicationStream.payloadStart)
             if let id = try decoder.decode(&fields, at: lsn, position: &position) {
-                remember(transaction: id)
+                recordStreamedTransaction(id)
             }
             // A signal has changed the snapshot request, so the open snapshot transaction is obsolete.
             if let reader, reader.request != position.snapshots.first { try abandonSnapshot() }
@@ -129,7 +129,9 @@ final class CaptureSession {
             TaskProgress(activity: activity, completed: progress.rows, total: total))
     }
 
-    private func read(_ stream: PostgresReplicationStream, waiting limit: Duration) throws
+    private func readReplicationMessage(
+        _ stream: PostgresReplicationStream, waiting limit: Duration
+    ) throws
         -> PostgresReplicationStream.Event?
     {
         do {
@@ -138,16 +140,16 @@ final class CaptureSession {
             guard error.sqlState == Self.undefinedObjectState else { throw error }
             throw ConnectError(
                 .fatal,
-                "The slot has a change from a time when the publication did not exist, and the server cannot decode "
-                    + "it: \(error)",
+                "The replication slot has a change from before the publication existed, and the server cannot decode "
+                    + "that change: \(error)",
                 remedy:
-                    "If publication.name has changed, restore it. Otherwise, run SELECT pg_drop_replication_slot("
+                    "If publication.name has changed, restore its old value. Otherwise, run SELECT pg_drop_replication_slot("
                     + "'\(settings[PostgresKeys.slot])'), and reset the connector's offsets for a new snapshot."
             )
         }
     }
 
-    private func remember(transaction id: UInt32) {
+    private func recordStreamedTransaction(_ id: UInt32) {
         if reader?.visibility.contains(id) == false { isSnapshotDue = true }
         if recentTransactions.count == 2 * Self.recentTransactionsMax {
             recentTransactions.removeFirst(Self.recentTransactionsMax)
@@ -195,7 +197,7 @@ final class CaptureSession {
             ?? PostgresCatalog(settings, warnings: warnings, cancellation: cancellation)
         snapshotCatalog = connection
         let reader = try SnapshotReader(
-            request, tables: tables(of: request), exported: exported, catalog: connection,
+            request, tables: snapshotTables(of: request), exported: exported, catalog: connection,
             writer: writer)
         // The snapshot's rows must not be older than a change event that the task has already written.
         guard recentTransactions.allSatisfy(reader.visibility.contains) else {
@@ -219,7 +221,7 @@ final class CaptureSession {
     }
 
     /// Returns the tables that a snapshot reads. The chunks of an incremental snapshot share the list.
-    private func tables(of request: SnapshotRequest) throws -> [PostgresCatalog.Table] {
+    private func snapshotTables(of request: SnapshotRequest) throws -> [PostgresCatalog.Table] {
         if let (cached, tables) = snapshotTables, cached.signal == request.signal,
             cached.stopped == request.stopped
         {

@@ -5,7 +5,7 @@ internal import SQLClient
 /// A decoder that converts the pgoutput messages of one replication connection into change events. The decoder
 /// advances the task's position, and skips the changes that the task has already returned.
 final class ChangeDecoder {
-    private struct Transaction {
+    private struct OpenTransaction {
         var id: UInt32
         var source: EventSource
         /// The LSN of the last decoded change. After a reconnect, this LSN may be behind the task's position.
@@ -15,7 +15,7 @@ final class ChangeDecoder {
         var eventCounts: [(table: String, count: Int64)] = []
     }
 
-    private struct Table {
+    private struct KnownTable {
         /// The table's schemas and conversions, or nil if the filters exclude the table.
         var captured: CapturedTable?
         var isSignalTable: Bool
@@ -30,8 +30,8 @@ final class ChangeDecoder {
     private let skipsUnchanged: Bool
     private let describesTransactions: Bool
 
-    private var tables: [UInt32: Table] = [:]
-    private var transaction: Transaction?
+    private var tables: [UInt32: KnownTable] = [:]
+    private var transaction: OpenTransaction?
     private var previousCommit: LSN?
     private var (old, new) = (Tuple(), Tuple())
 
@@ -56,12 +56,12 @@ final class ChangeDecoder {
     func decode(_ message: inout PgOutputReader, at lsn: LSN, position: inout CapturePosition)
         throws -> UInt32?
     {
-        switch try message.byte() {
-        case "B": return try begin(&message, at: lsn, position: &position)
-        case "C": try commit(&message, position: &position)
+        switch try message.readByte() {
+        case "B": return try decodeBegin(&message, at: lsn, position: &position)
+        case "C": try decodeCommit(&message, position: &position)
         case "R":
-            let relation = try message.relation()
-            tables[relation.id] = Table(
+            let relation = try message.readRelation()
+            tables[relation.id] = KnownTable(
                 captured: try settings.captures(relation.name) ? resolve(relation) : nil,
                 isSignalTable: relation.name.description == settings.signalTable)
             let lacksKey =
@@ -74,20 +74,20 @@ final class ChangeDecoder {
                 "keyNotInReplicaIdentity", about: relation.name.description,
                 lacksKey ? warning : nil)
         case "O":
-            let originLSN = try message.lsn()
-            transaction?.source.origin = (try message.string(), originLSN)
+            let originLSN = try message.readLSN()
+            transaction?.source.origin = (try message.readString(), originLSN)
         case "Y": break
-        case let type: try change(type, &message, at: lsn, position: &position)
+        case let type: try decodeChange(type, &message, at: lsn, position: &position)
         }
         return nil
     }
 
-    private func begin(
+    private func decodeBegin(
         _ message: inout PgOutputReader, at lsn: LSN, position: inout CapturePosition
     ) throws -> UInt32 {
-        _ = try message.lsn()
-        let (time, id) = (try message.timestamp(), try message.uint32())
-        transaction = Transaction(
+        _ = try message.readLSN()
+        let (time, id) = (try message.readTimestamp(), try message.readUInt32())
+        transaction = OpenTransaction(
             id: id,
             source: EventSource(
                 time: time, transactionID: Int64(id), lsn: lsn, previousCommit: previousCommit))
@@ -100,9 +100,11 @@ final class ChangeDecoder {
         return id
     }
 
-    private func commit(_ message: inout PgOutputReader, position: inout CapturePosition) throws {
-        _ = try (message.byte(), message.lsn())
-        let end = try message.lsn()
+    private func decodeCommit(_ message: inout PgOutputReader, position: inout CapturePosition)
+        throws
+    {
+        _ = try (message.readByte(), message.readLSN())
+        let end = try message.readLSN()
         guard let ended = transaction.take() else { throw PgOutputReader.malformed }
         if describesTransactions {
             writer.writeTransactionEvent(
@@ -114,14 +116,14 @@ final class ChangeDecoder {
         position.partial = nil
     }
 
-    private func change(
+    private func decodeChange(
         _ type: Unicode.Scalar, _ message: inout PgOutputReader, at lsn: LSN,
         position: inout CapturePosition
     ) throws {
         guard let (id, previous, count) = transaction.map({ ($0.id, $0.lsn, $0.count) }) else {
             guard type == "M" else { throw PgOutputReader.malformed }
             // The LSN of a non-transactional message is the end of its WAL record, so the stream can resume there.
-            try logicalMessage(
+            try decodeLogicalMessage(
                 &message,
                 source: EventSource(time: writer.now &* 1_000, lsn: lsn, previousCommit: lsn))
             previousCommit = lsn
@@ -138,43 +140,47 @@ final class ChangeDecoder {
         switch type {
         case "I", "U", "D":
             place.messageType = type == "I" ? "INSERT" : type == "U" ? "UPDATE" : "DELETE"
-            let table = try table(message.uint32())
+            let table = try requireTable(message.readUInt32())
             guard table.captured != nil || table.isSignalTable else { break }
             let hasOld = try readTuples(&message, hasNew: type != "D")
             if let captured = table.captured {
-                try rowChange(type, in: captured, bytes: message.bytes, hasOld: hasOld)
+                try writeRowChange(type, in: captured, bytes: message.bytes, hasOld: hasOld)
             }
             if table.isSignalTable, type == "I", isNew {
-                signal(in: message.bytes, position: &position)
+                executeSignal(in: message.bytes, position: &position)
             }
         case "T":
             place.messageType = "TRUNCATE"
-            let count = try message.uint32()
-            _ = try message.byte()
+            let count = try message.readUInt32()
+            _ = try message.readByte()
             for _ in 0..<count {
-                if let table = try table(message.uint32()).captured { truncate(table) }
+                if let table = try requireTable(message.readUInt32()).captured {
+                    writeTruncateEvent(table)
+                }
             }
         case "M":
             place.messageType = "MESSAGE"
-            if let source = transaction?.source { try logicalMessage(&message, source: source) }
+            if let source = transaction?.source {
+                try decodeLogicalMessage(&message, source: source)
+            }
         default: throw PgOutputReader.malformed
         }
         // The decoder also converts a change that it skips, so that later events keep their `total_order`.
         if isNew { position.partial = place } else { writer.records.removeSubrange(firstRecord...) }
     }
 
-    private func table(_ id: UInt32) throws -> Table {
+    private func requireTable(_ id: UInt32) throws -> KnownTable {
         guard let table = tables[id] else { throw PgOutputReader.malformed }
         return table
     }
 
     /// Reads the message's rows into `old` and `new`. Returns true if the message has an old row.
     private func readTuples(_ message: inout PgOutputReader, hasNew: Bool) throws -> Bool {
-        let hasOld = try message.byte() != "N"
+        let hasOld = try message.readByte() != "N"
         guard hasOld || hasNew else { throw PgOutputReader.malformed }
         if hasOld { try message.read(into: &old) }
         guard hasNew else { return hasOld }
-        guard try !hasOld || message.byte() == "N" else { throw PgOutputReader.malformed }
+        guard try !hasOld || message.readByte() == "N" else { throw PgOutputReader.malformed }
         try message.read(into: &new)
         guard hasOld, old.cells.count == new.cells.count else { return hasOld }
         for index in new.cells.indices {
@@ -185,22 +191,24 @@ final class ChangeDecoder {
         return hasOld
     }
 
-    private func rowChange(
+    private func writeRowChange(
         _ type: Unicode.Scalar, in table: CapturedTable, bytes: [UInt8], hasOld: Bool
     ) throws {
         guard type != "U" || !skipped.contains(.update) else { return }
         let before = hasOld ? try table.row(old, in: bytes, isOld: true) : nil
-        guard type != "D" else { return write(.delete, to: table, rows: (before, nil)) }
+        guard type != "D" else { return writeChangeEvent(.delete, to: table, rows: (before, nil)) }
         var bytes = bytes
         // Unless the replica identity is FULL, an update has an old row only if the update changes the key.
         let isSuperseded =
-            try type == "U" && !reselect(in: table, bytes: &bytes, changesKey: hasOld)
+            try type == "U"
+            && !reselectUnchangedValues(in: table, bytes: &bytes, changesKey: hasOld)
         let after = try table.row(new, in: bytes, keepsPlaceholders: !isSuperseded)
         guard let before, table.identityContainsKey, !before.key.isIdentical(to: after.key) else {
             if skipsUnchanged, before?.values.isIdentical(to: after.values) == true { return }
-            return write(type == "I" ? .create : .update, to: table, rows: (before, after))
+            return writeChangeEvent(
+                type == "I" ? .create : .update, to: table, rows: (before, after))
         }
-        write(
+        writeChangeEvent(
             .delete, to: table, rows: (before, nil),
             headers: [Header(ChangeEventHeader.newKey, writer.key(of: after, in: table))])
         var headers = [Header(ChangeEventHeader.oldKey, writer.key(of: before, in: table))]
@@ -208,12 +216,14 @@ final class ChangeDecoder {
             headers.append(
                 Header(ChangeEventHeader.superseded, SchemaAndValue(.boolean, .boolean(true))))
         }
-        write(.create, to: table, rows: (nil, after), headers: headers)
+        writeChangeEvent(.create, to: table, rows: (nil, after), headers: headers)
     }
 
     /// Replaces the unchanged TOAST values in `new` that the event needs, and appends their text to `bytes`. Returns
     /// false if the table no longer has the row.
-    private func reselect(in table: CapturedTable, bytes: inout [UInt8], changesKey: Bool) throws
+    private func reselectUnchangedValues(
+        in table: CapturedTable, bytes: inout [UInt8], changesKey: Bool
+    ) throws
         -> Bool
     {
         let indexes = table.missingValues(in: new, changesKey: changesKey)
@@ -244,22 +254,23 @@ final class ChangeDecoder {
             }
             warnings.set(
                 "valuesNotReselected", about: table.name.description,
-                "\(message) The event lacks them. REPLICA IDENTITY FULL avoids this.")
+                "\(message) The event lacks these values. Set REPLICA IDENTITY FULL to avoid the query."
+            )
         }
         return true
     }
 
-    private func truncate(_ table: CapturedTable) {
-        write(.truncate, to: table, rows: (nil, nil))
+    private func writeTruncateEvent(_ table: CapturedTable) {
+        writeChangeEvent(.truncate, to: table, rows: (nil, nil))
         guard settings.config.properties[PostgresKeys.skippedOperations.name] == nil else { return }
         warnings.set(
             "truncateSkipped", about: table.name.description,
-            "The table \(table.name) was truncated, and by default its topic has no event for that. Set "
-                + "skipped.operations=none to capture such events, or skipped.operations=t to accept this."
+            "The table \(table.name) was truncated, but truncate events are skipped by default. Set "
+                + "skipped.operations=none to capture such events, or skipped.operations=t to silence this warning."
         )
     }
 
-    private func write(
+    private func writeChangeEvent(
         _ operation: EventWriter.Operation, to table: CapturedTable,
         rows: (before: CapturedTable.Row?, after: CapturedTable.Row?), headers: [Header] = []
     ) {
@@ -287,9 +298,9 @@ final class ChangeDecoder {
         return .struct(Struct(EventSchemas.transactionBlock, values: values))
     }
 
-    private func logicalMessage(_ message: inout PgOutputReader, source: EventSource) throws {
-        _ = try (message.byte(), message.lsn())
-        let (prefix, content) = (try message.string(), try message.sizedRange())
+    private func decodeLogicalMessage(_ message: inout PgOutputReader, source: EventSource) throws {
+        _ = try (message.readByte(), message.readLSN())
+        let (prefix, content) = (try message.readString(), try message.readLengthPrefixedRange())
         guard try settings.messagePrefixes.accepts(prefix) else { return }
         writer.writeMessage(
             prefix: prefix, content: Array(message.bytes[content]), source: source,
@@ -298,7 +309,7 @@ final class ChangeDecoder {
     }
 
     /// Executes the signal in `new`, which is a row of the signal table with the columns `id`, `type` and `data`.
-    private func signal(in bytes: [UInt8], position: inout CapturePosition) {
+    private func executeSignal(in bytes: [UInt8], position: inout CapturePosition) {
         let texts = new.cells.map { $0.text(in: bytes) ?? "" }
         do throws(InvalidValue) {
             guard texts.count == 3 else {

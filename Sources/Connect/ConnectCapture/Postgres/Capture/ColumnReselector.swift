@@ -7,7 +7,7 @@ internal import SQLClient
 final class ColumnReselector {
     enum Outcome {
         case values([SQLValue])
-        /// A later transaction has deleted the row or changed its key, so the stream has a delete event for it.
+        /// A later transaction has deleted the row or changed its key, so the stream has a delete event for the row.
         case rowDeleted
         /// The query has failed. The associated text explains the cause to the user.
         case unavailable(String)
@@ -62,10 +62,10 @@ final class ColumnReselector {
     private func waitUntilVisible(_ transactionID: UInt32) throws -> Bool {
         if let checked, checked.transactionID == transactionID { return checked.isVisible }
         let deadline = context.uptime + Self.visibilityTimeout
-        var isVisible = try connection.visibility().contains(transactionID)
+        var isVisible = try connection.currentVisibility().contains(transactionID)
         while !isVisible, context.uptime < deadline {
             try context.sleep(for: Self.visibilityInterval)
-            isVisible = try connection.visibility().contains(transactionID)
+            isVisible = try connection.currentVisibility().contains(transactionID)
         }
         checked = (transactionID, isVisible)
         return isVisible

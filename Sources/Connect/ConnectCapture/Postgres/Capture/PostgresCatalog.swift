@@ -93,7 +93,8 @@ final class PostgresCatalog {
 
     func capturedTable(_ relation: Relation, definition: TableDefinition) throws -> CapturedTable {
         try CapturedTable(
-            relation, definition: definition, types: relation.columns.map { try type($0.typeID) },
+            relation, definition: definition,
+            types: relation.columns.map { try lookUpType($0.typeID) },
             mapper: mapper, environment: (settings, warnings))
     }
 
@@ -113,7 +114,7 @@ final class PostgresCatalog {
             """
         do {
             // LOCK TABLE would need a privilege for the whole table, rather than for the captured columns.
-            try reading(table) {
+            try explainingReadPermissionErrors(table) {
                 try connection.executeScript("SELECT FROM \(table.relationSQL) LIMIT 0")
             }
             let rows = try connection.rows(query, count: 2)
@@ -124,7 +125,7 @@ final class PostgresCatalog {
     }
 
     /// Runs a statement that reads a table. If the server denies access, the error names the required privileges.
-    func reading(_ table: Table, _ statement: () throws -> Void) throws {
+    func explainingReadPermissionErrors(_ table: Table, _ statement: () throws -> Void) throws {
         try settings.address.explainingPermissionErrors(in: statement) { user in
             "Run GRANT USAGE ON SCHEMA \(SQLProduct.postgres.quoted(table.name.schema)) TO \(user); "
                 + "GRANT SELECT ON \(table.name.sql) TO \(user). A table with row-level security also needs "
@@ -142,7 +143,7 @@ final class PostgresCatalog {
             })
     }
 
-    /// Returns the end of the durable WAL, which is as far as a replication stream can get.
+    /// Returns the end of the durable WAL, which is the highest LSN that a replication stream can deliver.
     func walPosition() throws -> LSN {
         let query: SQLStatement =
             "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END"
@@ -150,7 +151,7 @@ final class PostgresCatalog {
     }
 
     /// Looks up a type by its OID. Only built-in types are cached, because a user's enum can gain labels.
-    private func type(_ id: UInt32, depth: Int = 0) throws -> PostgresType {
+    private func lookUpType(_ id: UInt32, depth: Int = 0) throws -> PostgresType {
         if let type = builtInTypes[id] { return type }
         let query: SQLStatement = """
             SELECT typname, typbasetype, typtypmod, CASE WHEN typcategory = 'A' THEN typelem ELSE 0 END,
@@ -163,7 +164,7 @@ final class PostgresCatalog {
             return PostgresType(name: "text")
         }
         if row[1].objectID != 0 {
-            let base = try type(row[1].objectID, depth: depth + 1)
+            let base = try lookUpType(row[1].objectID, depth: depth + 1)
             let modifier = max(Int32(clamping: row[2].integer ?? -1), base.modifier)
             return PostgresType(
                 name: base.name, modifier: modifier, element: base.element, labels: base.labels)
@@ -172,7 +173,7 @@ final class PostgresCatalog {
         let name = row[0].text ?? ""
         let isArray = row[3].objectID != 0 && name.hasPrefix("_")
         let type = PostgresType(
-            name: name, element: isArray ? try type(row[3].objectID, depth: depth + 1) : nil,
+            name: name, element: isArray ? try lookUpType(row[3].objectID, depth: depth + 1) : nil,
             labels: row[4].text)
         if id < Self.firstUserID { builtInTypes[id] = type }
         return type
@@ -194,7 +195,7 @@ extension PostgresConnection {
     }
 
     /// Returns the set of transactions whose changes are visible to this connection.
-    func visibility() throws -> SnapshotVisibility {
+    func currentVisibility() throws -> SnapshotVisibility {
         let text = try row("SELECT txid_current_snapshot()", count: 1)[0].text
         guard let visibility = text.flatMap(SnapshotVisibility.init) else {
             throw Self.unexpectedResult
@@ -203,7 +204,7 @@ extension PostgresConnection {
     }
 
     static let unexpectedResult = ConnectError(
-        .failed, "The server returned an unexpected result.",
+        .failed, "The database server returned an unexpected result for a query.",
         remedy: "Check that the server is PostgreSQL 12 or later.")
 }
 

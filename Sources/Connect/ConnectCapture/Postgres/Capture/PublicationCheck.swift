@@ -12,7 +12,7 @@ struct PublicationCheck {
     let warnings: TaskWarnings
 
     /// Compares the filters with the catalog, and updates the warnings in the task's status.
-    func run() throws {
+    func updateWarnings() throws {
         let tables = try catalog.tables()
         let captured = try tables.filter { try settings.captures($0.name) }
         let unmatched = try settings[PostgresKeys.tablesIncluded].texts(
@@ -24,7 +24,7 @@ struct PublicationCheck {
                     + "captures nothing. Check schema.include.list and table.include.list, whose patterns must "
                     + "match schema.table.")
         } else {
-            set("noTableCaptured", names: unmatched) {
+            setWarning("noTableCaptured", names: unmatched) {
                 "These patterns of table.include.list match no captured table: \($0). A pattern must match "
                     + "schema.table. Check whether the table has been renamed or dropped."
             }
@@ -32,9 +32,12 @@ struct PublicationCheck {
         guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
         let publication = settings[PostgresKeys.publication]
         let published = try catalog.publishedTables(publication)
-        set("tablesNotPublished", names: Self.names(of: captured, missingFrom: published)) {
+        setWarning(
+            "tablesNotPublished", names: Self.tableNames(of: captured, missingFrom: published)
+        ) {
             "The changes of these tables are not captured, because the publication \(publication) lacks them: "
-                + "\($0). Add them with ALTER PUBLICATION, and request a snapshot of them. For a partitioned table, "
+                + "\($0). Add the tables with ALTER PUBLICATION, and request a snapshot of the tables. "
+                + "For a partitioned table, "
                 + "include its partitions in the filters, or set publish_via_partition_root on the publication."
         }
         let query: SQLStatement =
@@ -44,24 +47,24 @@ struct PublicationCheck {
             needsIdentity && !$0.hasReplicaIdentity && !$0.isPartitioned
                 && published.contains($0.name)
         }
-        set("publishedTableHasNoReplicaIdentity", names: keyless.map(\.name.description)) {
+        setWarning("publishedTableHasNoReplicaIdentity", names: keyless.map(\.name.description)) {
             "PostgreSQL rejects UPDATE and DELETE statements for these tables, because they are published and "
                 + "have no replica identity: \($0). Add a primary key, or set REPLICA IDENTITY FULL."
         }
     }
 
     /// Joins names for a user-facing message. The result includes at most `namesMax` names.
-    static func list(_ names: [String]) -> String {
+    static func abbreviatedList(_ names: [String]) -> String {
         names.prefix(namesMax).joined(separator: ", ")
             + (names.count > namesMax ? " and \(names.count - namesMax) more" : "")
     }
 
-    private func set(_ event: String, names: [String], text: (_ list: String) -> String) {
-        warnings.set(event, names.isEmpty ? nil : text(Self.list(names)))
+    private func setWarning(_ event: String, names: [String], text: (_ list: String) -> String) {
+        warnings.set(event, names.isEmpty ? nil : text(Self.abbreviatedList(names)))
     }
 
     /// Returns the unpublished tables. A partitioned table may be published either as its root or as its partitions.
-    private static func names(
+    private static func tableNames(
         of captured: [PostgresCatalog.Table], missingFrom published: Set<TableName>
     ) -> [String] {
         let streamed = captured.filter { published.contains($0.name) }

@@ -28,9 +28,10 @@ struct ReplicationSetup {
         guard row[0].text == "pgoutput" else {
             throw ConnectError(
                 .fatal,
-                "The replication slot \(slot) uses \(row[0].text ?? ""), and only pgoutput is supported.",
+                "The replication slot \(slot) uses the plug-in \(row[0].text ?? ""), but only pgoutput is supported.",
                 remedy:
-                    "To keep its position, create the publication, let Debezium pass that point and stop it. "
+                    "To keep the slot's position, create the publication, wait until Debezium has committed a later "
+                    + "change, and stop Debezium. "
                     + "Then run SELECT pg_copy_logical_replication_slot('\(slot)', 'NEW', false, 'pgoutput'), "
                     + "set slot.name=NEW, and drop the old slot.")
         }
@@ -38,7 +39,7 @@ struct ReplicationSetup {
         throw ConnectError(
             .retriable, "The replication slot \(slot) is in use by the server process \(process).",
             remedy:
-                "Stop the other connector or worker that uses it, or give each connector its own slot.name."
+                "Stop the other connector or worker that uses the slot, or give each connector its own slot.name."
         )
     }
 
@@ -69,11 +70,11 @@ struct ReplicationSetup {
         let existing = try catalog.connection.rows(
             "SELECT puballtables FROM pg_publication WHERE pubname = \(name)", count: 1
         ).first
-        let list = Self.list(captured)
+        let list = Self.sqlTableList(captured)
         let quoted = SQLProduct.postgres.quoted(name)
         guard mode != .filtered || !captured.isEmpty else {
             throw ConnectError(
-                .failed, "No table matches the filters.",
+                .failed, "No table matches the connector's filters.",
                 remedy:
                     "Check schema.include.list and table.include.list, whose patterns must match schema.table."
             )
@@ -87,7 +88,7 @@ struct ReplicationSetup {
         guard mode != .disabled else {
             throw ConnectError(
                 .failed, "The publication \(name) does not exist.",
-                remedy: "Create it, or change publication.autocreate.mode.")
+                remedy: "Create the publication, or change publication.autocreate.mode.")
         }
         let members =
             mode == .allTables ? " FOR ALL TABLES" : mode == .filtered ? " FOR TABLE \(list)" : ""
@@ -117,7 +118,7 @@ struct ReplicationSetup {
         }
     }
 
-    private static func list(_ tables: [PostgresCatalog.Table]) -> String {
+    private static func sqlTableList(_ tables: [PostgresCatalog.Table]) -> String {
         tables.map { "ONLY " + $0.name.sql }.joined(separator: ", ")
     }
 
@@ -126,7 +127,7 @@ struct ReplicationSetup {
     private func update(publication: String, to tables: [PostgresCatalog.Table], isResuming: Bool)
         throws
     {
-        let current = try published(in: publication)
+        let current = try publishedTableIDs(in: publication)
         guard current != Set(tables.map(\.id)) else { return }
         let otherSlots: SQLStatement = """
             SELECT 1 FROM pg_replication_slots
@@ -137,7 +138,7 @@ struct ReplicationSetup {
         guard !members.isEmpty else { return }
         let quoted = SQLProduct.postgres.quoted(publication)
         try runAsOwner(
-            "ALTER PUBLICATION \(quoted) \(mayBeShared ? "ADD" : "SET") TABLE \(Self.list(members))",
+            "ALTER PUBLICATION \(quoted) \(mayBeShared ? "ADD" : "SET") TABLE \(Self.sqlTableList(members))",
             of: "the publication and its tables",
             alternative: "set publication.autocreate.mode=disabled")
         let added = members.filter { !current.contains($0.id) && !$0.isPartition }.map(
@@ -146,11 +147,12 @@ struct ReplicationSetup {
         warnings.set(
             "tablesAddedToPublication",
             "The connector has added these tables to the publication, and has not captured their earlier rows: "
-                + "\(PublicationCheck.list(added)). Request a snapshot of them through signal.data.collection."
+                + "\(PublicationCheck.abbreviatedList(added)). Request a snapshot of these tables "
+                + "through signal.data.collection."
         )
     }
 
-    private func published(in publication: String) throws -> Set<UInt32> {
+    private func publishedTableIDs(in publication: String) throws -> Set<UInt32> {
         let query: SQLStatement = """
             SELECT prrelid FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid
             WHERE pubname = \(publication)
@@ -186,12 +188,12 @@ struct ReplicationSetup {
             """
         guard let row = try catalog.connection.rows(query, count: 2).first else {
             if position.commit != nil {
-                try handleGap("The replication slot \(slot) does not exist", &position)
+                try handleLostChanges("The replication slot \(slot) does not exist", &position)
             }
             return try createSlot(on: replication, position: &position)
         }
         if row[1].isTrue {
-            try handleGap(
+            try handleLostChanges(
                 "The server has removed the WAL of the replication slot \(slot)", &position)
             try catalog.connection.execute("SELECT pg_drop_replication_slot(\(slot))")
             return try createSlot(on: replication, position: &position)
@@ -200,23 +202,27 @@ struct ReplicationSetup {
             throw ConnectError(
                 .retriable, "Another connection is still creating the replication slot \(slot).")
         }
-        if let commit = position.commit { try compare(commit, withSlot: confirmed, &position) }
+        if let commit = position.commit {
+            try checkStoredOffset(commit, withSlot: confirmed, &position)
+        }
         position.commit = max(position.commit ?? .zero, confirmed)
         position.ownsSlotPosition = true
         return nil
     }
 
-    private func compare(_ commit: LSN, withSlot confirmed: LSN, _ position: inout CapturePosition)
+    private func checkStoredOffset(
+        _ commit: LSN, withSlot confirmed: LSN, _ position: inout CapturePosition
+    )
         throws
     {
         if try commit > catalog.walPosition() {
-            try handleGap(
+            try handleLostChanges(
                 "The offset \(commit) is beyond the server's WAL, as after a restore from a backup",
                 &position)
         } else if commit != .zero, confirmed > commit {
             let strategy = settings[Keys.mismatchStrategy]
             if strategy == .trustOffset || (strategy == nil && position.ownsSlotPosition) {
-                try handleGap(
+                try handleLostChanges(
                     "The replication slot \(slot) is at \(confirmed), ahead of the offset \(commit)",
                     &position)
             } else {
@@ -226,7 +232,7 @@ struct ReplicationSetup {
     }
 
     /// Handles lost changes: resets `position` if the settings allow capture to start again, and otherwise throws.
-    private func handleGap(_ cause: String, _ position: inout CapturePosition) throws {
+    private func handleLostChanges(_ cause: String, _ position: inout CapturePosition) throws {
         let mode = settings[Keys.snapshotMode]
         let takesSnapshot = mode == .whenNeeded || mode == .always || position.commit == nil
         guard takesSnapshot || settings[Keys.dropsSlot] else {
@@ -238,7 +244,7 @@ struct ReplicationSetup {
         }
         warnings.set(
             "changesMayBeMissing",
-            "\(cause), so the connector has started again. Its topics lack the events of that period, and a "
+            "\(cause), so the connector has started again. Its topics lack the missed changes, and a "
                 + "snapshot has no events for deleted rows. Check the consumers that keep a copy of the tables."
         )
         position = CapturePosition()

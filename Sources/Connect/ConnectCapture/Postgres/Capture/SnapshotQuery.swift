@@ -25,12 +25,14 @@ struct SnapshotQuery {
         provided = Set(try connection.start("SELECT * FROM \(sql: source) LIMIT 0").map(\.name))
     }
 
-    func provides(_ column: String) -> Bool { provided?.contains(column) ?? true }
+    func returnsColumn(_ column: String) -> Bool { provided?.contains(column) ?? true }
 
     /// Returns a COPY statement that begins at the key `start`, or at the first row if `start` does not match `order`.
-    func copy(columns: [String], order: [String], from start: [String], limit: Int?) -> String {
+    func copyStatement(columns: [String], order: [String], from start: [String], limit: Int?)
+        -> String
+    {
         let product = SQLProduct.postgres
-        let list = columns.map { provides($0) ? product.quoted($0) : "NULL" } + ["''"]
+        let list = columns.map { returnsColumn($0) ? product.quoted($0) : "NULL" } + ["''"]
         let key = order.map(product.quoted).joined(separator: ", ")
         var conditions = condition.map { ["(\($0)\n)"] } ?? []
         if !start.isEmpty, start.count == order.count {

@@ -15,7 +15,7 @@ final class SnapshotReader {
     }
 
     /// The state of the COPY statement that reads one table.
-    private final class Scan {
+    private final class TableScan {
         let table: CapturedTable
         /// The tuple indexes of the columns by which the query sorts the rows.
         let keyIndexes: [Int]
@@ -33,13 +33,13 @@ final class SnapshotReader {
         }
     }
 
-    private struct Line {
+    private struct CopyLine {
         var bytes: [UInt8] = []
         var tuple = Tuple()
-        var scan: Scan?
+        var scan: TableScan?
         var isFirstInTable = false
 
-        mutating func parse() { tuple.parse(copyLine: &bytes) }
+        mutating func splitColumns() { tuple.parse(copyLine: &bytes) }
     }
 
     let visibility: SnapshotVisibility
@@ -56,8 +56,8 @@ final class SnapshotReader {
     private let firstTable: TableName?
     private var source: EventSource
     private var remaining: ArraySlice<PostgresCatalog.Table>
-    private var scan: Scan?
-    private var (held, incoming) = (Line(), Line())
+    private var scan: TableScan?
+    private var (held, incoming) = (CopyLine(), CopyLine())
     private var rows: Int64
 
     /// Begins the transaction.
@@ -80,7 +80,7 @@ final class SnapshotReader {
             exported.map { "; SET TRANSACTION SNAPSHOT \(SQLProduct.postgres.literal($0.name))" }
             ?? ""
         try connection.executeScript("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" + adoption)
-        visibility = try connection.visibility()
+        visibility = try connection.currentVisibility()
         watermark = try exported?.lsn ?? catalog.walPosition()
         source = EventSource(
             time: writer.now &* 1_000, transactionID: visibility.next, lsn: watermark)
@@ -120,10 +120,11 @@ final class SnapshotReader {
         case .ended:
             self.scan = nil
             return request.kind == .incremental
-                ? try finish(writesHeldRow: scan.count <= scan.limit ?? .max) : .row(bytes: 0)
+                ? try commitSnapshot(writesHeldRow: scan.count <= scan.limit ?? .max)
+                : .row(bytes: 0)
         case .message:
-            incoming.parse()
-            // The query ends with an extra column, because a row without columns would look like one empty text.
+            incoming.splitColumns()
+            // The query ends with an extra column, because a row without columns would look like a row with an empty string.
             guard incoming.tuple.cells.popLast() != nil,
                 scan.keyIndexes.allSatisfy({ $0 < incoming.tuple.cells.count })
             else { throw PostgresConnection.unexpectedResult }
@@ -159,14 +160,14 @@ final class SnapshotReader {
     }
 
     /// Commits the transaction. After a full chunk, the held row is not written, because it begins the next chunk.
-    private func finish(writesHeldRow: Bool) throws -> Step {
+    private func commitSnapshot(writesHeldRow: Bool) throws -> Step {
         if writesHeldRow { try writeHeldRow(ending: .last) }
         try catalog.connection.executeScript("COMMIT")
         return .finished
     }
 
     private func startNextTable() throws -> Step {
-        guard let table = remaining.first else { return try finish(writesHeldRow: true) }
+        guard let table = remaining.first else { return try commitSnapshot(writesHeldRow: true) }
         let definition = try catalog.definition(ofTable: table.id)
         var relation = Relation(
             id: table.id, name: table.name, columns: definition.columns.map(\.column))
@@ -180,23 +181,25 @@ final class SnapshotReader {
         let query = try SnapshotQuery(
             table: table, request: request, settings: settings, connection: catalog.connection)
         let isOrdered = order.allSatisfy(query.provides)
-        let scan = Scan(
+        let scan = TableScan(
             table: try catalog.capturedTable(relation, definition: definition),
             keyIndexes: isOrdered ? order.compactMap(names.firstIndex) : [])
         if request.kind == .incremental, !scan.keyIndexes.isEmpty {
             scan.limit = settings[PostgresKeys.chunkSize]
         }
         scan.keyColumns = scan.keyIndexes.map { "\(names[$0]):\(relation.columns[$0].typeID)" }
-        // If the key has changed since the cursor was stored, the rows have another order, and the table starts again.
+        // If the key has changed since the cursor was stored, the row order differs, so the table is read again.
         let start =
             request.cursor.flatMap {
                 $0.table == table.name && $0.keyColumns == scan.keyColumns ? $0.key : nil
             } ?? []
         // The extended protocol allows only one statement, so a filter cannot end the read-only transaction.
-        let copy = query.copy(
+        let copy = query.copyStatement(
             columns: names, order: isOrdered ? order : [], from: start,
             limit: scan.limit.map { $0 + 1 })
-        try catalog.reading(table) { _ = try catalog.connection.start(SQLStatement(sql: copy)) }
+        try catalog.explainingReadPermissionErrors(table) {
+            _ = try catalog.connection.start(SQLStatement(sql: copy))
+        }
         self.scan = scan
         remaining.removeFirst()
         return .row(bytes: 0)

@@ -89,20 +89,22 @@ struct SnapshotRequest: Equatable {
         let include =
             kind == .initial
             ? settings[PostgresKeys.snapshotTables]
-            : try Self.patterns(signal["data-collections"].strings)
-        return NameFilter(include: include, exclude: try Self.patterns(stopped))
+            : try Self.compileTablePatterns(signal["data-collections"].strings)
+        return NameFilter(include: include, exclude: try Self.compileTablePatterns(stopped))
     }
 
     /// Returns the signal's filter for a table: a condition, or for a blocking snapshot a whole query.
     func filter(for table: TableName) throws -> String? {
         let condition = try signal["additional-conditions"]?.array?.first {
-            try Self.patterns([$0["data-collection"]?.string ?? ""]).matches(table.description)
+            try Self.compileTablePatterns([$0["data-collection"]?.string ?? ""]).matches(
+                table.description)
         }
         return condition?["filter"]?.string.flatMap { $0.isEmpty ? nil : $0 }
     }
 
     /// Compiles a signal's table patterns, and removes the double quotes that may surround the parts of a name.
-    private static func patterns(_ texts: [String]) throws(InvalidValue) -> NamePatterns {
+    private static func compileTablePatterns(_ texts: [String]) throws(InvalidValue) -> NamePatterns
+    {
         try NamePatterns(texts.map { $0.filter { $0 != "\"" } })
     }
 }
@@ -136,7 +138,8 @@ extension [SnapshotRequest] {
                 throw InvalidValue("The signal's data must list data-collections.")
             }
             guard count < Self.countMax else {
-                throw InvalidValue("\(count) snapshots are already waiting.")
+                throw InvalidValue(
+                    "The snapshot queue is full, because \(count) snapshots are already waiting.")
             }
             _ = try request.tables(settings)
             _ = try NamePatterns(
@@ -150,7 +153,8 @@ extension [SnapshotRequest] {
                     (self[$0].stopped + tables).joined().utf8.count <= Self.signalBytesMax
                 })
             else {
-                throw InvalidValue("Too many tables have been stopped. Stop the whole snapshot.")
+                throw InvalidValue(
+                    "Signals have stopped too many single tables. Stop the whole snapshot instead.")
             }
             for index in incremental { self[index].stopped += tables }
             if tables.isEmpty { removeAll { $0.kind == .incremental } }

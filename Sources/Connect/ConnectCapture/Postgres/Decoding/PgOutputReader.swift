@@ -32,57 +32,64 @@ struct PgOutputReader {
         index = start
     }
 
-    mutating func byte() throws -> Unicode.Scalar { Unicode.Scalar(bytes[try range(1).lowerBound]) }
-    mutating func uint32() throws -> UInt32 { UInt32(truncatingIfNeeded: try integer(size: 4)) }
-    mutating func lsn() throws -> LSN { LSN(try integer(size: 8)) }
+    mutating func readByte() throws -> Unicode.Scalar {
+        Unicode.Scalar(bytes[try readByteRange(1).lowerBound])
+    }
+    mutating func readUInt32() throws -> UInt32 {
+        UInt32(truncatingIfNeeded: try readInteger(size: 4))
+    }
+    mutating func readLSN() throws -> LSN { LSN(try readInteger(size: 8)) }
 
     /// Reads a timestamp as microseconds since 1970.
-    mutating func timestamp() throws -> Int64 {
-        Int64(truncatingIfNeeded: try integer(size: 8)) &+ 946_684_800_000_000
+    mutating func readTimestamp() throws -> Int64 {
+        Int64(truncatingIfNeeded: try readInteger(size: 8)) &+ 946_684_800_000_000
     }
 
-    mutating func string() throws -> String {
+    mutating func readString() throws -> String {
         guard let end = bytes[index...].firstIndex(of: 0) else { throw Self.malformed }
         defer { index = end + 1 }
         return bytes[index..<end].string
     }
 
     /// Reads a field that has a 32-bit length prefix, and returns the range of the field's contents.
-    mutating func sizedRange() throws -> Range<Int> { try range(Int(uint32())) }
+    mutating func readLengthPrefixedRange() throws -> Range<Int> {
+        try readByteRange(Int(readUInt32()))
+    }
 
     mutating func read(into tuple: inout Tuple) throws {
         tuple.cells.removeAll(keepingCapacity: true)
-        for _ in 0..<(try integer(size: 2)) {
-            switch try byte() {
+        for _ in 0..<(try readInteger(size: 2)) {
+            switch try readByte() {
             case "n": tuple.cells.append(.null)
             case "u": tuple.cells.append(.unchanged)
-            case "t": tuple.cells.append(.text(try sizedRange()))
+            case "t": tuple.cells.append(.text(try readLengthPrefixedRange()))
             default: throw Self.malformed
             }
         }
     }
 
-    mutating func relation() throws -> Relation {
+    mutating func readRelation() throws -> Relation {
         var relation = try Relation(
-            id: uint32(), name: TableName(schema: string(), table: string()),
-            hasDefaultIdentity: byte() == "d", columns: [])
-        for _ in 0..<(try integer(size: 2)) {
-            let flags = try byte().value
+            id: readUInt32(), name: TableName(schema: readString(), table: readString()),
+            hasDefaultIdentity: readByte() == "d", columns: [])
+        for _ in 0..<(try readInteger(size: 2)) {
+            let flags = try readByte().value
             relation.columns.append(
                 try Relation.Column(
-                    name: string(), typeID: uint32(), typeModifier: Int32(bitPattern: uint32()),
+                    name: readString(), typeID: readUInt32(),
+                    typeModifier: Int32(bitPattern: readUInt32()),
                     isInReplicaIdentity: flags & 1 == 1))
         }
         return relation
     }
 
-    private mutating func integer(size: Int) throws -> UInt64 {
+    private mutating func readInteger(size: Int) throws -> UInt64 {
         var value: UInt64 = 0
-        for position in try range(size) { value = value << 8 | UInt64(bytes[position]) }
+        for position in try readByteRange(size) { value = value << 8 | UInt64(bytes[position]) }
         return value
     }
 
-    private mutating func range(_ count: Int) throws -> Range<Int> {
+    private mutating func readByteRange(_ count: Int) throws -> Range<Int> {
         guard count <= bytes.count - index else { throw Self.malformed }
         index += count
         return index - count..<index

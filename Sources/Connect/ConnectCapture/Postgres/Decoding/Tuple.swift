@@ -33,7 +33,7 @@ struct Tuple {
             }
             if byte == UInt8(ascii: "\\"), read < bytes.count {
                 isNull = bytes[read] == UInt8(ascii: "N")
-                byte = Self.unescaped(bytes[read])
+                byte = Self.unescapedByte(bytes[read])
                 read += 1
             }
             bytes[written] = byte
@@ -42,7 +42,7 @@ struct Tuple {
     }
 
     /// Returns the byte that a backslash escape represents. `COPY TO` writes no octal or hexadecimal escapes.
-    private static func unescaped(_ byte: UInt8) -> UInt8 {
+    private static func unescapedByte(_ byte: UInt8) -> UInt8 {
         switch Unicode.Scalar(byte) {
         case "b": 8
         case "t": 9

@@ -65,7 +65,7 @@ struct CapturedColumn {
     }
 
     /// Adds the SQL type to the schema's parameters.
-    mutating func describe(_ type: PostgresType, modifier: Int32) {
+    mutating func addSourceTypeParameters(_ type: PostgresType, modifier: Int32) {
         var sizes: [Int32] = []
         if type.name == "numeric", let (precision, scale) = TypeMapper.precisionAndScale(modifier) {
             sizes = [precision, scale]

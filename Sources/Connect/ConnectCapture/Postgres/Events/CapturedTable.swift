@@ -3,7 +3,7 @@ internal import ConnectDatabase
 
 /// The topic and the schemas of one version of a table, and the conversion of its tuples.
 final class CapturedTable {
-    /// The values of the key's fields and of the row's fields. `key` is empty if the table has none.
+    /// The values of the key's fields and of the row's fields. `key` is empty if the table has no key.
     struct Row: Equatable {
         var key: [Value]
         var values: [Value]
@@ -64,7 +64,8 @@ final class CapturedTable {
                 marker: marker)
             if key.contains(column.name) { keyColumns.append(captured) }
             if isIncluded {
-                valueColumns.append(try configured(captured, type: types[index], column: column))
+                valueColumns.append(
+                    try applyColumnSettings(captured, type: types[index], column: column))
             }
         }
         keyColumns = key.compactMap { name in keyColumns.first { $0.name == name } }
@@ -99,10 +100,10 @@ final class CapturedTable {
         row.key.reserveCapacity(keyColumns.count)
         row.values.reserveCapacity(valueColumns.count)
         for column in keyColumns {
-            row.key.append(try value(of: column, tuple.cells[column.index], bytes, isOld))
+            row.key.append(try decodeValue(of: column, tuple.cells[column.index], bytes, isOld))
         }
         for column in valueColumns {
-            let value = try value(of: column, tuple.cells[column.index], bytes, isOld)
+            let value = try decodeValue(of: column, tuple.cells[column.index], bytes, isOld)
             if keepsPlaceholders, case .unchanged = tuple.cells[column.index],
                 column.redaction?.dependsOnValue == true
             {
@@ -115,7 +116,7 @@ final class CapturedTable {
     }
 
     @inline(__always)
-    private func value(
+    private func decodeValue(
         of column: CapturedColumn, _ cell: Tuple.Cell, _ bytes: [UInt8], _ isOld: Bool
     ) throws -> Value {
         switch cell {
@@ -131,7 +132,7 @@ final class CapturedTable {
         case .null:
             if isOld { return column.fallback }
         }
-        if !column.schema.isOptional { try makeOptional(column.index) }
+        if !column.schema.isOptional { try makeColumnOptional(column.index) }
         return .null
     }
 
@@ -144,7 +145,7 @@ final class CapturedTable {
             ? "PostgreSQL does not publish the generated column \(missing). Name other columns in "
                 + "message.key.columns, and set REPLICA IDENTITY FULL."
             : "some of its changes lack the key column \(missing). Check whether the column was added or renamed "
-                + "since, and whether the publication contains it."
+                + "after these changes, and whether the publication contains the column."
         warnings.set(
             "incompleteKey", about: name.description,
             "The keys of \(name) may not be unique, because \(cause)")
@@ -152,7 +153,7 @@ final class CapturedTable {
 
     private func reportUnrepresentable(_ column: CapturedColumn, _ cause: String) throws {
         let remedy =
-            "Change the handling mode of its type, set REPLICA IDENTITY FULL, or exclude the column."
+            "Change the handling mode of the column's type, set REPLICA IDENTITY FULL, or exclude the column."
         switch settings[PostgresKeys.conversionFailures] {
         case .fail:
             throw ConnectError(.fatal, "\(cause) in \(name).\(column.name).", remedy: remedy)
@@ -161,12 +162,13 @@ final class CapturedTable {
             guard reportedColumns.insert(column.index).inserted else { return }
             warnings.set(
                 "valueReplacedByNull", about: "\(name).\(column.name)",
-                "\(cause) in \(name).\(column.name), so the event has null. \(remedy)")
+                "\(cause) in \(name).\(column.name), so the event contains null for that column. \(remedy)"
+            )
         }
     }
 
     /// Handles a null in a required column, which occurs if the constraint is newer than the change.
-    private func makeOptional(_ index: Int) throws {
+    private func makeColumnOptional(_ index: Int) throws {
         for position in keyColumns.indices where keyColumns[position].index == index {
             keyColumns[position].schema = keyColumns[position].schema.optional()
         }
@@ -181,7 +183,7 @@ final class CapturedTable {
         func schemaName(_ suffix: String) -> String {
             settings[PostgresKeys.schemaNames].adjust("\(prefix).\(suffix)", allowsDots: true)
         }
-        func schema(_ suffix: String, _ columns: [CapturedColumn]) throws -> Schema {
+        func structSchema(_ suffix: String, _ columns: [CapturedColumn]) throws -> Schema {
             var builder = SchemaBuilder(
                 .struct, name: schemaName(suffix), isOptional: suffix == "Value")
             let adjustment = settings[PostgresKeys.fieldNames]
@@ -195,8 +197,8 @@ final class CapturedTable {
             }
             return builder.build()
         }
-        keySchema = keyColumns.isEmpty ? nil : try schema("Key", keyColumns)
-        rowSchema = try schema("Value", valueColumns)
+        keySchema = keyColumns.isEmpty ? nil : try structSchema("Key", keyColumns)
+        rowSchema = try structSchema("Value", valueColumns)
         envelopeSchema = EventSchemas.envelope(name: schemaName("Envelope"), row: rowSchema)
     }
 
@@ -208,7 +210,9 @@ final class CapturedTable {
             ?? Array(text.utf8)
     }
 
-    private func configured(_ captured: CapturedColumn, type: PostgresType, column: Relation.Column)
+    private func applyColumnSettings(
+        _ captured: CapturedColumn, type: PostgresType, column: Relation.Column
+    )
         throws -> CapturedColumn
     {
         var captured = captured
@@ -225,13 +229,13 @@ final class CapturedTable {
                 warnings.set(
                     "columnNotRedacted", about: path,
                     "The column \(path) is not masked or truncated, because its type \(type.name) is not text. "
-                        + "To hide it, add it to column.exclude.list.")
+                        + "To hide the values, add the column to column.exclude.list.")
             }
         }
         if try settings[PostgresKeys.columnsWithType].matches(path)
             || settings[PostgresKeys.typesWithType].matches("\(name).\(type.name)")
         {
-            captured.describe(type, modifier: column.typeModifier)
+            captured.addSourceTypeParameters(type, modifier: column.typeModifier)
         }
         if try captured.placeholder == nil || captured.redaction?.dependsOnValue == true
             || settings.reselection?.columns.accepts("\(name):\(column.name)") == true

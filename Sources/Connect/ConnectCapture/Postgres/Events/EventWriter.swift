@@ -9,7 +9,7 @@ struct EventSource {
     var time: Int64
     var transactionID: Int64?
     var lsn: LSN
-    /// The end of the previous transaction.
+    /// The LSN at which the previous transaction ended.
     var previousCommit: LSN?
     var origin: (name: String, lsn: LSN)?
 }

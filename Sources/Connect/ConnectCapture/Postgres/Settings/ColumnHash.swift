@@ -5,7 +5,7 @@ internal import SQLClient
 
 /// The salted hash of Debezium's setting `column.mask.hash.[v2.]ALGORITHM.with.salt.SALT`.
 struct ColumnHash {
-    private enum Algorithm: String {
+    private enum HashAlgorithm: String {
         case md5 = "MD5"
         case sha256 = "SHA-256"
     }
@@ -14,7 +14,7 @@ struct ColumnHash {
 
     /// The number of hexadecimal digits that fit in the column.
     var length = Int.max
-    private let algorithm: Algorithm
+    private let algorithm: HashAlgorithm
     private let salt: [UInt8]
     /// Version 1 hashes the text in Java's object serialization format, and version 2 hashes its UTF-8.
     private let isVersion2: Bool
@@ -27,7 +27,7 @@ struct ColumnHash {
         guard parts.count == 4, parts[1] == "with", parts[2] == "salt" else {
             throw InvalidValue("The setting's name must end with ALGORITHM.with.salt.SALT.")
         }
-        guard let algorithm = Algorithm(rawValue: parts[0].uppercased()) else {
+        guard let algorithm = HashAlgorithm(rawValue: parts[0].uppercased()) else {
             throw InvalidValue(
                 "This connector does not support algorithms other than SHA-256 and MD5.")
         }
@@ -36,13 +36,14 @@ struct ColumnHash {
     }
 
     func hash(_ text: String) throws -> String {
-        let input = SharedBytes(salt + (isVersion2 ? Array(text.utf8) : Self.serialized(text)))
+        let input = SharedBytes(
+            salt + (isVersion2 ? Array(text.utf8) : Self.javaSerializedBytes(text)))
         let digest = try algorithm == .md5 ? MD5.hash(input) : SHA256.hash(input)
         return String(digest.array.hexadecimal.prefix(length))
     }
 
     /// Encodes a string as Java's `ObjectOutputStream` does (Java Object Serialization Specification, section 6.4).
-    private static func serialized(_ text: String) -> [UInt8] {
+    private static func javaSerializedBytes(_ text: String) -> [UInt8] {
         // Java's modified UTF-8 encodes each UTF-16 code unit separately.
         var contents: [UInt8] = []
         for unit in text.utf16 {

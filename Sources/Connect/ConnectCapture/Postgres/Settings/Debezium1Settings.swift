@@ -25,18 +25,20 @@ enum Debezium1Settings {
         guard properties[Keys.topicPrefix.name] == nil, let prefix = properties[serverName] else {
             return properties
         }
-        func value(_ name: String) -> String? { properties[name]?.trimmedAsInJava.lowercased() }
+        func settingValue(_ name: String) -> String? {
+            properties[name]?.trimmedAsInJava.lowercased()
+        }
         var derived = [Keys.topicPrefix.name: prefix, Keys.schemaNames.name: "avro"]
         for (old, new) in renamed { derived[new] = properties[old] }
         let usesAvro = ["key.converter", "value.converter"].contains {
-            value($0)?.hasSuffix("avroconverter") == true
+            settingValue($0)?.hasSuffix("avroconverter") == true
         }
-        if value(sanitizes).map({ $0 == "true" }) ?? usesAvro {
+        if settingValue(sanitizes).map({ $0 == "true" }) ?? usesAvro {
             derived[Keys.fieldNames.name] = "avro"
         }
         var result = properties.merging(derived) { explicit, _ in explicit }
-        let skipped = value(Keys.skippedOperations.name).flatMap { $0.isEmpty ? nil : $0 }
-        if value(truncates) == "include" {
+        let skipped = settingValue(Keys.skippedOperations.name).flatMap { $0.isEmpty ? nil : $0 }
+        if settingValue(truncates) == "include" {
             result[Keys.skippedOperations.name] = skipped ?? "none"
         } else if let skipped, skipped != "none" {
             result[Keys.skippedOperations.name] = skipped + ",t"

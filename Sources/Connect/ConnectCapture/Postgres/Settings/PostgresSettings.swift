@@ -98,7 +98,7 @@ final class PostgresSettings {
         // The sort order puts `column.mask` before `column.truncate`, so a mask takes precedence.
         for (name, value) in config.properties.sorted(by: { $0.key < $1.key }) where !value.isEmpty
         {
-            do { try parse(name, value) } catch {
+            do { try parseColumnSetting(name, value) } catch {
                 problems.append(
                     ConfigProblem(name, "The setting \(name) is invalid. \(error.reason)"))
             }
@@ -138,7 +138,7 @@ final class PostgresSettings {
         return config.properties["\(Keys.snapshotOverrides.name).\(table)"]
     }
 
-    private func parse(_ name: String, _ value: String) throws(InvalidValue) {
+    private func parseColumnSetting(_ name: String, _ value: String) throws(InvalidValue) {
         let words = name.split(separator: ".")
         if name == ReselectSettings.name {
             reselection = try ReselectSettings(
@@ -150,25 +150,29 @@ final class PostgresSettings {
             guard words.count == 5, words[4] == "chars", let length = Int(words[3]),
                 (0...1 << 20).contains(length)
             else {
-                throw InvalidValue("The setting's name must end with a length and .chars.")
+                throw InvalidValue(
+                    "The setting's name must end with LENGTH.chars, as in column.mask.with.12.chars."
+                )
             }
             let redaction: Redaction =
                 words[1] == "mask" ? .mask(length: length) : .truncate(length: length)
             redactions.append((try NamePatterns(list: value), redaction))
         } else if name == Keys.keyColumns.name {
-            for (tables, columns) in try Self.pairs(in: value, separator: ";") {
+            for (tables, columns) in try Self.parsePatternValuePairs(in: value, separator: ";") {
                 keyColumns.append((tables, try NamePatterns(list: columns)))
             }
         } else if name == Keys.replicaIdentities.name {
-            for (tables, identity) in try Self.pairs(in: value, separator: ",") {
-                replicaIdentities.append((tables, try Self.replicaIdentity(identity)))
+            for (tables, identity) in try Self.parsePatternValuePairs(in: value, separator: ",") {
+                replicaIdentities.append((tables, try Self.replicaIdentitySQL(identity)))
             }
         }
     }
 
-    private static func pairs(in text: String, separator: Character) throws(InvalidValue) -> [(
-        NamePatterns, String
-    )] {
+    private static func parsePatternValuePairs(in text: String, separator: Character)
+        throws(InvalidValue) -> [(
+            NamePatterns, String
+        )]
+    {
         try text.split(separator: separator).map { entry throws(InvalidValue) in
             guard let colon = entry.lastIndex(of: ":") else {
                 throw InvalidValue("Each entry must have the form TABLE:VALUE.")
@@ -181,7 +185,7 @@ final class PostgresSettings {
     }
 
     /// Returns the SQL that follows `REPLICA IDENTITY`.
-    private static func replicaIdentity(_ text: String) throws(InvalidValue) -> String {
+    private static func replicaIdentitySQL(_ text: String) throws(InvalidValue) -> String {
         if ["DEFAULT", "FULL", "NOTHING"].contains(text.uppercased()) { return text.uppercased() }
         guard text.uppercased().hasPrefix("INDEX ") else {
             throw InvalidValue(

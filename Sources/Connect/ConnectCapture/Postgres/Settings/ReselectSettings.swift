@@ -14,18 +14,20 @@ struct ReselectSettings {
     /// Reads the settings of the processor `alias`. Returns nil if `reselect.unavailable.values` is false.
     init?(alias: String, properties: [String: String]) throws(InvalidValue) {
         // The prefix `post.processors.` is optional, because Debezium added it only in version 3.2.
-        func value(_ name: String) -> String {
+        func processorSetting(_ name: String) -> String {
             (properties["\(Self.name).\(alias).\(name)"] ?? properties["\(alias).\(name)"] ?? "")
                 .trimmedAsInJava
         }
-        guard value("type") == Self.className else {
+        guard processorSetting("type") == Self.className else {
             throw InvalidValue(
                 "The value may name only one processor, whose type is \(Self.className).")
         }
-        guard value("reselect.unavailable.values").lowercased() != "false" else { return nil }
+        guard processorSetting("reselect.unavailable.values").lowercased() != "false" else {
+            return nil
+        }
         columns = NameFilter(
-            include: try NamePatterns(list: value("reselect.columns.include.list")),
-            exclude: try NamePatterns(list: value("reselect.columns.exclude.list")))
-        isRequired = value("reselect.error.handling.mode").lowercased() == "fail"
+            include: try NamePatterns(list: processorSetting("reselect.columns.include.list")),
+            exclude: try NamePatterns(list: processorSetting("reselect.columns.exclude.list")))
+        isRequired = processorSetting("reselect.error.handling.mode").lowercased() == "fail"
     }
 }

@@ -1,13 +1,13 @@
 internal import ConnectAPI
 internal import ConnectDatabase
 
-/// A type of the extensions PostGIS and pgvector. The raw value is its name.
+/// A type of the extensions PostGIS and pgvector. The raw value is the type's name in PostgreSQL.
 enum ExtensionType: String {
     case geometry, geography, vector, halfvec, sparsevec
 
     var schema: Schema {
         let shape: KeyValuePairs<String, Schema> = ["wkb": .bytes, "srid": .optionalInt32]
-        func vector(_ name: String, of element: Schema) -> Schema {
+        func vectorSchema(_ name: String, of element: Schema) -> Schema {
             Schema.array(of: element).modified {
                 $0.name = "io.debezium.data." + name
                 $0.version = 1
@@ -16,8 +16,8 @@ enum ExtensionType: String {
         return switch self {
         case .geometry: .debezium("data.geometry.Geometry", doc: "Geometry", shape)
         case .geography: .debezium("data.geometry.Geography", doc: "Geography", shape)
-        case .vector: vector("DoubleVector", of: .float64)
-        case .halfvec: vector("FloatVector", of: .float32)
+        case .vector: vectorSchema("DoubleVector", of: .float64)
+        case .halfvec: vectorSchema("FloatVector", of: .float32)
         case .sparsevec:
             .debezium(
                 "data.SparseDoubleVector", doc: "Sparse double vector",
@@ -36,8 +36,8 @@ enum ExtensionType: String {
 
     func decode(_ text: ArraySlice<UInt8>, schema: Schema) -> Value? {
         switch self {
-        case .geometry, .geography: return Self.shape(text, schema)
-        case .sparsevec: return Self.sparseVector(text, schema)
+        case .geometry, .geography: return Self.decodeGeometry(text, schema)
+        case .sparsevec: return Self.decodeSparseVector(text, schema)
         case .vector, .halfvec:
             let items = text.dropFirst().dropLast().split(separator: UInt8(ascii: ","))
             let values: [Value] = items.compactMap {
@@ -49,18 +49,18 @@ enum ExtensionType: String {
     }
 
     /// Decodes hexadecimal extended WKB: a byte order, a type with a flag for the SRID, and then the SRID.
-    private static func shape(_ text: ArraySlice<UInt8>, _ schema: Schema) -> Value? {
+    private static func decodeGeometry(_ text: ArraySlice<UInt8>, _ schema: Schema) -> Value? {
         guard let wkb = (#"\x"#.utf8 + text).byteaContents, wkb.count >= 9 else { return nil }
-        func integer(at start: Int) -> Int32 {
+        func readInt32(at start: Int) -> Int32 {
             let bigEndian = wkb[start..<start + 4].reduce(0) { $0 << 8 | Int32($1) }
             return wkb[0] == 0 ? bigEndian : bigEndian.byteSwapped
         }
-        let srid: Value = integer(at: 1) & 0x2000_0000 == 0 ? .null : .int32(integer(at: 5))
+        let srid: Value = readInt32(at: 1) & 0x2000_0000 == 0 ? .null : .int32(readInt32(at: 5))
         return .struct(Struct(schema, values: [.bytes(wkb), srid]))
     }
 
     /// Decodes text such as `{1:0.5,3:2}/5`.
-    private static func sparseVector(_ text: ArraySlice<UInt8>, _ schema: Schema) -> Value? {
+    private static func decodeSparseVector(_ text: ArraySlice<UInt8>, _ schema: Schema) -> Value? {
         var parts = text.split { "{:,}/".utf8.contains($0) }.map(\.string)
         guard let dimensions = parts.popLast().flatMap({ Int16($0) }), parts.count % 2 == 0 else {
             return nil

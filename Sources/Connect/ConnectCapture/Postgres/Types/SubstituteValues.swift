@@ -27,7 +27,7 @@ extension ValueDecoder {
         if isCall || name.hasPrefix("CURRENT_") || name.hasPrefix("LOCALTIME") {
             text = generated
         } else if expression.hasPrefix("'") {
-            text = Self.literal(at: expression)
+            text = Self.leadingStringLiteral(at: expression)
         } else {
             text =
                 ["true", "false"].contains(expression) || BigDecimal(expression) != nil
@@ -37,7 +37,7 @@ extension ValueDecoder {
     }
 
     /// Returns the contents of the string literal at the start of `expression`.
-    private static func literal(at expression: String) -> String {
+    private static func leadingStringLiteral(at expression: String) -> String {
         var scanner = TextScanner(Array(expression.utf8).dropFirst())
         var contents: [UInt8] = []
         while let byte = scanner.next(), byte != UInt8(ascii: "'") || scanner.skip("'") {
@@ -68,7 +68,7 @@ extension ValueDecoder {
         return decode(Array(text.utf8)[...], schema: schema) ?? .null
     }
 
-    /// Returns the marker for an unchanged TOAST value, or nil if the schema cannot hold one.
+    /// Returns the marker for an unchanged TOAST value, or nil if the schema cannot hold a marker.
     static func placeholder(_ marker: [UInt8], schema: Schema) -> Value? {
         let text = Value.string(marker[...].string)
         switch (schema.kind, schema.valueSchema?.kind) {

@@ -31,7 +31,9 @@ enum TemporalFormat {
             date?.appendDate(to: &bytes)
             return .string(date == nil ? text.string : bytes[...].string + "Z")
         }
-        guard let days = date.map({ Int32(clamping: $0.days) }) ?? Self.infinite(text, .max, .min)
+        guard
+            let days = date.map({ Int32(clamping: $0.days) })
+                ?? Self.valueForInfinity(text, .max, .min)
         else { return nil }
         return self == .connect ? .date(days) : .int32(days)
     }
@@ -56,11 +58,11 @@ enum TemporalFormat {
         guard self != .text else { return Self.isoTimestamp(text, digits: nil) }
         let parsed = SQLDateTime(timestamp: text)
         if parsed == nil, self == .nanoseconds {
-            return Self.infinite(text, .int64(.max), .int64(.min))
+            return Self.valueForInfinity(text, .int64(.max), .int64(.min))
         }
         guard
             let time = parsed
-                ?? Self.infinite(text, Self.infinity.positive, Self.infinity.negative).map({
+                ?? Self.valueForInfinity(text, Self.infinity.positive, Self.infinity.negative).map({
                     SQLDateTime(microseconds: $0)
                 })
         else { return nil }
@@ -76,7 +78,7 @@ enum TemporalFormat {
     /// Returns a timestamp as text in UTC, with `digits` fractional digits or with as few as possible.
     static func isoTimestamp(_ text: ArraySlice<UInt8>, digits: Int?) -> Value? {
         guard let time = SQLDateTime(timestamp: text) else {
-            return infinite(text, .string("infinity"), .string("-infinity"))
+            return valueForInfinity(text, .string("infinity"), .string("-infinity"))
         }
         var bytes: [UInt8] = []
         bytes.reserveCapacity(32)
@@ -87,7 +89,7 @@ enum TemporalFormat {
         return .string(String(decoding: bytes, as: UTF8.self))
     }
 
-    private static func infinite<Result>(
+    private static func valueForInfinity<Result>(
         _ text: ArraySlice<UInt8>, _ positive: Result, _ negative: Result
     ) -> Result? {
         text.elementsEqual("infinity".utf8)

@@ -47,21 +47,22 @@ struct TypeMapper {
 
     /// Returns the required schema and the decoder of a column, or nil if events omit columns of its type.
     func map(_ type: PostgresType, modifier: Int32) -> Mapping? {
-        if let known = known(type, modifier: modifier) { return known }
+        if let known = knownTypeMapping(type, modifier: modifier) { return known }
         let mode = settings[PostgresKeys.binaryMode]
         return settings[PostgresKeys.includesUnknownTypes] ? (mode.schema, .unknown(mode)) : nil
     }
 
-    /// Returns the precision and the scale in the modifier of `numeric`, or nil if it has none.
+    /// Returns the precision and the scale in the modifier of `numeric`, or nil if there is no modifier.
     static func precisionAndScale(_ modifier: Int32) -> (precision: Int32, scale: Int32)? {
         modifier < 4 ? nil : ((modifier - 4) >> 16, (((modifier - 4) & 0x7FF) ^ 0x400) - 0x400)
     }
 
-    private func known(_ type: PostgresType, modifier columnModifier: Int32) -> Mapping? {
+    private func knownTypeMapping(_ type: PostgresType, modifier columnModifier: Int32) -> Mapping?
+    {
         let modifier = columnModifier >= 0 ? columnModifier : type.modifier
         if let element = type.element {
             guard !Self.unmappedElements.contains(element.name),
-                let mapping = known(element, modifier: modifier)
+                let mapping = knownTypeMapping(element, modifier: modifier)
             else { return nil }
             return (.array(of: mapping.schema.optional()), .array(mapping.decoder))
         }
@@ -84,8 +85,8 @@ struct TypeMapper {
             return (
                 settings[PostgresKeys.binaryMode].schema, .bytea(settings[PostgresKeys.binaryMode])
             )
-        case "numeric": return numeric(modifier)
-        case "money": return money()
+        case "numeric": return numericMapping(modifier)
+        case "money": return moneyMapping()
         case "point": return (.point, .point)
         case "bit", "varbit":
             guard modifier != 1 else { return (.boolean, .boolean) }
@@ -100,11 +101,11 @@ struct TypeMapper {
                 isMap
                 ? .map(keys: .string, values: .optionalString) : .debezium(.string, "data.Json")
             return (schema, .hstore(asMap: isMap))
-        default: return temporal(type.name, digits: modifier < 0 ? 6 : Int(modifier))
+        default: return temporalMapping(type.name, digits: modifier < 0 ? 6 : Int(modifier))
         }
     }
 
-    private func numeric(_ modifier: Int32) -> Mapping {
+    private func numericMapping(_ modifier: Int32) -> Mapping {
         switch settings[PostgresKeys.decimalMode] {
         case .double: return (.float64, .float64)
         case .string: return (.string, .decimalText)
@@ -119,7 +120,7 @@ struct TypeMapper {
         }
     }
 
-    private func money() -> Mapping {
+    private func moneyMapping() -> Mapping {
         let (mode, scale) = (
             settings[PostgresKeys.decimalMode], Int32(settings[PostgresKeys.moneyDigits])
         )
@@ -128,7 +129,7 @@ struct TypeMapper {
         return (schema, .money(mode, localeScale: moneyScale, scale: scale))
     }
 
-    private func temporal(_ name: String, digits: Int) -> Mapping? {
+    private func temporalMapping(_ name: String, digits: Int) -> Mapping? {
         let mode = settings[PostgresKeys.timeMode]
         let unit: TemporalFormat =
             switch mode {

@@ -38,10 +38,10 @@ enum ValueDecoder {
         case .bytea(let mode): text.byteaContents.map(mode.value)
         case .unknown(let mode): mode.value(Array(text))
         case .decimal(let scale): BigDecimal(utf8: text)?.rescaled(to: scale).map { .decimal($0) }
-        case .variableScaleDecimal: Self.variableScaleDecimal(text, schema)
+        case .variableScaleDecimal: Self.decodeVariableScaleDecimal(text, schema)
         case .decimalText: .string(Self.specialDecimals[text.string] ?? text.string)
         case .money(let mode, let localeScale, let scale):
-            Self.money(text, mode, localeScale: localeScale, scale: scale)
+            Self.decodeMoney(text, mode, localeScale: localeScale, scale: scale)
         case .date(let unit): unit.date(text)
         case .time(let unit): unit.time(text)
         case .timestamp(let unit): unit.timestamp(text)
@@ -49,8 +49,8 @@ enum ValueDecoder {
         case .zonedTime: TemporalFormat.text.time(text)
         case .interval(let asText):
             Interval(text).map { asText ? .string($0.isoText) : .int64($0.microseconds) }
-        case .bits: .bytes(Self.bits(text))
-        case .point: Self.point(text, schema)
+        case .bits: .bytes(Self.decodeBitString(text))
+        case .point: Self.decodePoint(text, schema)
         case .hstore(let asMap): HStore(text).map { asMap ? .map($0.entries) : .string($0.json) }
         case .extended(let type): type.decode(text, schema: schema)
         case .array(let element):
@@ -62,7 +62,8 @@ enum ValueDecoder {
         "NaN": "NAN", "Infinity": "POSITIVE_INFINITY", "-Infinity": "NEGATIVE_INFINITY",
     ]
 
-    private static func variableScaleDecimal(_ text: ArraySlice<UInt8>, _ schema: Schema) -> Value?
+    private static func decodeVariableScaleDecimal(_ text: ArraySlice<UInt8>, _ schema: Schema)
+        -> Value?
     {
         var trimmed = text
         if text.contains(UInt8(ascii: ".")) {
@@ -74,7 +75,7 @@ enum ValueDecoder {
     }
 
     /// Decodes `money` from its digits and its sign, because its symbols and separators depend on the locale.
-    private static func money(
+    private static func decodeMoney(
         _ text: ArraySlice<UInt8>, _ mode: DecimalMode, localeScale: Int32, scale: Int32
     ) -> Value? {
         let isNegative = text.contains { $0 == UInt8(ascii: "-") || $0 == UInt8(ascii: "(") }
@@ -89,7 +90,7 @@ enum ValueDecoder {
     }
 
     /// Returns the bits as a little-endian number without trailing zero bytes.
-    private static func bits(_ text: ArraySlice<UInt8>) -> [UInt8] {
+    private static func decodeBitString(_ text: ArraySlice<UInt8>) -> [UInt8] {
         let significant = text.drop { $0 == UInt8(ascii: "0") }
         var bytes = [UInt8](repeating: 0, count: (significant.count + 7) / 8)
         for (position, digit) in significant.reversed().enumerated() {
@@ -98,7 +99,7 @@ enum ValueDecoder {
         return bytes
     }
 
-    private static func point(_ text: ArraySlice<UInt8>, _ schema: Schema) -> Value? {
+    private static func decodePoint(_ text: ArraySlice<UInt8>, _ schema: Schema) -> Value? {
         let coordinates = text.dropFirst().dropLast().split(separator: UInt8(ascii: ",")).compactMap
         { Double($0.string) }
         guard coordinates.count == 2 else { return nil }

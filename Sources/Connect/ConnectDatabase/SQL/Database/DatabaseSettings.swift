@@ -116,7 +116,7 @@ struct DatabaseSettings {
     }
 
     /// Converts a UTC instant to the local time of `db.timezone`, unless the column's type includes a time zone.
-    func local(_ instant: SQLDateTime, for kind: SQLColumn.Kind) -> SQLDateTime {
+    func localDateTime(_ instant: SQLDateTime, for kind: SQLColumn.Kind) -> SQLDateTime {
         guard kind != .zonedTimestamp else { return instant }
         let offset = timeZone.offset(atMillis: instant.epochMilliseconds)
         return SQLDateTime(days: instant.days, microseconds: instant.microseconds + offset * 1_000)

@@ -2,7 +2,7 @@ internal import ConnectAPI
 
 /// The settings of Debezium's JDBC sink. Most settings are translated to their equivalents in `SinkSettings`.
 struct DebeziumSinkSettings {
-    private enum Evolution: String, CaseIterable {
+    private enum SchemaEvolutionMode: String, CaseIterable {
         case disabled = "none"
         case validateOnly = "validate-only"
         case basic
@@ -22,7 +22,7 @@ struct DebeziumSinkSettings {
         "primary.key.fields", default: [], "The names of the primary key's columns.")
     private static let deletes = ConfigKey.boolean(
         "delete.enabled", default: false, "Whether delete events and tombstones delete the row.")
-    private static let evolution = ConfigKey<Evolution>.choice(
+    private static let evolution = ConfigKey<SchemaEvolutionMode>.choice(
         "schema.evolution", default: .disabled,
         "The value basic makes the sink create missing tables and columns.")
     private static let tableFormat = ConfigKey.string(
@@ -76,7 +76,7 @@ struct DebeziumSinkSettings {
     ]
 
     let config: Config
-    /// True if `${topic}` has underscores instead of the topic's dots.
+    /// True if the sink replaces the dots of a topic name with underscores when it expands `${topic}`.
     let replacesDots: Bool
     /// True if the table's name depends on the event's `source`.
     let usesSource: Bool

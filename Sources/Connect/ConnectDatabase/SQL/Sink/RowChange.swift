@@ -61,21 +61,21 @@ final class RowChangeReader {
         } else if debezium.usesSource {
             throw ConnectError(
                 .data,
-                "The table's name needs the field source, and the record is not a change event.",
+                "The table name format refers to the field 'source', but the record is not a change event.",
                 remedy: "Remove ExtractNewRecordState, or use ${topic} in collection.name.format.")
         } else {
             hasFlattenedRecords = true
         }
         switch change.action {
-        case .delete where !deletes: ignore(change, setting: SinkSettings.deletes.name)
+        case .delete where !deletes: warnOfIgnoredChange(change, setting: SinkSettings.deletes.name)
         case .truncate where !truncates:
-            ignore(change, setting: DebeziumSinkSettings.truncates.name)
+            warnOfIgnoredChange(change, setting: DebeziumSinkSettings.truncates.name)
         case .write, .delete, .truncate: return change
         }
         return nil
     }
 
-    /// Warns that a tombstone is ignored. In a topic of flattened records, no delete event removes the row instead.
+    /// Warns that a tombstone is ignored. A topic of flattened records has no delete events, so the row remains.
     private func warnOfTombstone(_ record: SinkRecord) {
         warnings.set(
             "tombstoneIgnored", about: record.record.topic,
@@ -85,7 +85,7 @@ final class RowChangeReader {
     }
 
     /// Warns about the first ignored delete or truncate event, unless the user has explicitly set `setting` to false.
-    private func ignore(_ change: RowChange, setting: String) {
+    private func warnOfIgnoredChange(_ change: RowChange, setting: String) {
         guard ignoredActions.insert(change.action).inserted,
             debezium?.config.properties[setting] == nil
         else { return }

@@ -58,7 +58,7 @@ struct SinkField {
                 && settings.selects(field: field.name, of: shape.topic)
         }
         guard !keys.isEmpty || !others.isEmpty else {
-            throw ConnectError(.data, "The record has no field to write.")
+            throw ConnectError(.data, "The record has no field to write to the table.")
         }
         return keys
             + others.map {
@@ -127,7 +127,7 @@ struct RecordShape: Hashable {
         topic = record.topic
         action = change.action
         source = change.source
-        // A transform may declare a schema that differs from the struct's schema. Only the latter matches the values.
+        // A transform may declare a schema that differs from the struct's schema. The values match the struct's schema.
         key = record.key.value.isNull ? nil : record.key.value.struct?.schema ?? record.key.schema
         value = record.value.value.struct?.schema
     }

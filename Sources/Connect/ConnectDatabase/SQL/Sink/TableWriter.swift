@@ -28,13 +28,13 @@ final class TableWriter {
     func write(_ records: [SinkRecord]) throws {
         // MariaDB commits at every DDL statement, so tables are created and altered before the transaction begins.
         let rows = try records.compactMap(reader.change).compactMap { change in
-            try plan(for: RecordShape(change)).map { ($0, try $0.row(change.record)) }
+            try writePlan(for: RecordShape(change)).map { ($0, try $0.encodeRow(change.record)) }
         }
         guard !rows.isEmpty else { return }
         try connection.execute(connection.product == .sqlite ? "BEGIN IMMEDIATE" : "BEGIN")
         do {
             var rest = rows[...]
-            while !rest.isEmpty { rest = rest.dropFirst(try writePrefix(of: rest)) }
+            while !rest.isEmpty { rest = rest.dropFirst(try writeNextStatement(of: rest)) }
             try connection.execute("COMMIT")
         } catch  where error.isCausedByRecord {
             try connection.execute("ROLLBACK")
@@ -42,11 +42,11 @@ final class TableWriter {
         }
     }
 
-    /// Writes as many of the first rows as fit in one statement, and returns their number.
-    private func writePrefix(of rows: ArraySlice<(WritePlan, WritePlan.Row)>) throws -> Int {
+    /// Writes the leading rows that fit in one SQL statement, and returns the number of rows written.
+    private func writeNextStatement(of rows: ArraySlice<(WritePlan, WritePlan.Row)>) throws -> Int {
         let (plan, first) = rows[rows.startIndex]
         guard first.unchanged.isEmpty else {
-            try writePartial(first, of: plan)
+            try writeRowWithPlaceholders(first, of: plan)
             return 1
         }
         var (batch, keys, bytes): ([[SQLValue]], Set<ArraySlice<SQLValue>>, Int) = ([], [], 0)
@@ -58,13 +58,13 @@ final class TableWriter {
             batch.append(row.values)
             bytes = row.values.reduce(bytes) { $0 + $1.size }
         }
-        try execute(plan.statement(batch), of: plan)
+        try execute(plan.makeStatement(batch), of: plan)
         return batch.count
     }
 
     /// Writes a row that has placeholders for unchanged values (decision 0133).
-    private func writePartial(_ row: WritePlan.Row, of plan: WritePlan) throws {
-        try execute(plan.update(row.values, except: row.unchanged), of: plan)
+    private func writeRowWithPlaceholders(_ row: WritePlan.Row, of plan: WritePlan) throws {
+        try execute(plan.updateStatement(row.values, except: row.unchanged), of: plan)
         guard connection.affectedRows == 0, plan.operation == .upsert else { return }
         let columns = plan.names(at: row.unchanged)
         let headers = row.record.record.headers.map(\.key)
@@ -74,17 +74,17 @@ final class TableWriter {
                 .data,
                 "The record changes a row's key, and has the placeholder for an unchanged TOAST value in \(columns).",
                 remedy:
-                    "Insert the row with its new key into \(plan.table). To prevent this, set REPLICA IDENTITY "
+                    "Insert the row with its new key into \(plan.table). To prevent this error, set REPLICA IDENTITY "
                     + "FULL on the source table.")
         }
         // After a crash, a redelivered update may refer to a deleted row, so a missing row must not stop the task.
-        try execute(plan.statement([row.values]), of: plan)
+        try execute(plan.makeStatement([row.values]), of: plan)
         guard !isSuperseded else { return }
         warnings.set(
             "placeholderInserted", about: plan.table.description,
             "The table \(plan.table) has no row for the update at offset \(row.record.offset) of "
                 + "\(row.record.origin), so the sink stored the placeholder for an unchanged TOAST value in "
-                + "\(columns). If the table still has such rows, request a snapshot of the source table."
+                + "\(columns). If the table still contains placeholders, request a snapshot of the source table."
         )
     }
 
@@ -98,7 +98,7 @@ final class TableWriter {
 
     /// Returns the plan for a record shape, after creating or altering the table if necessary. Returns nil for a delete
     /// or a truncate of a table that the sink has not created yet.
-    private func plan(for shape: RecordShape) throws -> WritePlan? {
+    private func writePlan(for shape: RecordShape) throws -> WritePlan? {
         if let plan = plans[shape] { return plan }
         let table = settings.table(for: shape)
         let fields = try SinkField.fields(of: shape, settings: settings)
@@ -109,14 +109,14 @@ final class TableWriter {
             "Run GRANT USAGE ON SCHEMA \(table.schemaSQL) TO \($0)."
         }
         if existing == nil, shape.action != .write, settings[SinkSettings.creates] { return nil }
-        var columns = try existing ?? create(table, fields: fields)
-        for field in fields where index(of: field, in: columns) == nil {
-            columns = try add(field, to: table)
+        var columns = try existing ?? createTable(table, fields: fields)
+        for field in fields where columnIndex(of: field, in: columns) == nil {
+            columns = try addColumn(field, to: table)
         }
-        let indexes = fields.compactMap { index(of: $0, in: columns) }
+        let indexes = fields.compactMap { columnIndex(of: $0, in: columns) }
         guard Set(indexes).count == fields.count else {
             throw ConnectError(
-                .data, "The record's fields do not have distinct columns in \(table).",
+                .data, "Several fields of the record map to the same column of \(table).",
                 remedy: "Rename the fields with a transform.")
         }
         let plan = WritePlan(
@@ -127,7 +127,7 @@ final class TableWriter {
         return plan
     }
 
-    private func index(of field: SinkField, in columns: [TableColumn]) -> Int? {
+    private func columnIndex(of field: SinkField, in columns: [TableColumn]) -> Int? {
         columns.firstIndex { $0.name == field.name }
             ?? columns.index(named: settings.database.columnName(field.name))
     }
@@ -149,7 +149,7 @@ final class TableWriter {
         }
     }
 
-    private func create(_ table: SQLTable, fields: [SinkField]) throws -> [TableColumn] {
+    private func createTable(_ table: SQLTable, fields: [SinkField]) throws -> [TableColumn] {
         guard settings[SinkSettings.creates] else {
             throw ConnectError(
                 .failed, "The table \(table) does not exist.",
@@ -158,20 +158,20 @@ final class TableWriter {
                     + "or set \(settings.enabling(Keys.creates))."
             )
         }
-        var parts = try fields.map { try definition(of: $0, isNewTable: true) }
+        var parts = try fields.map { try columnDefinition(of: $0, isNewTable: true) }
         let key = fields.filter(\.isKey).map(quotedName)
         if !key.isEmpty { parts.append("PRIMARY KEY (\(key.joined(separator: ", ")))") }
         let options = connection.product == .mariaDB ? " CHARACTER SET utf8mb4" : ""
         let sql =
             "CREATE TABLE \(table.sql(connection.product)) (\(parts.joined(separator: ", ")))\(options)"
         return try settings.database.address.explainingPermissionErrors {
-            try alter(table, sql) { _ in true }
+            try runDDL(table, sql) { _ in true }
         } remedy: {
             "Run GRANT CREATE ON SCHEMA \(table.schemaSQL) TO \($0), or create the table \(table)."
         }
     }
 
-    private func add(_ field: SinkField, to table: SQLTable) throws -> [TableColumn] {
+    private func addColumn(_ field: SinkField, to table: SQLTable) throws -> [TableColumn] {
         guard settings[SinkSettings.evolves], !field.isKey else {
             throw ConnectError(
                 .data, "The table \(table) has no column '\(field.name)'.",
@@ -179,11 +179,11 @@ final class TableWriter {
                     ? "Correct \(settings.name(of: Keys.keyFields)) or the table's key."
                     : "Add the column, or set \(settings.enabling(Keys.evolves)).")
         }
-        let column = try definition(of: field, isNewTable: false)
+        let column = try columnDefinition(of: field, isNewTable: false)
         let sql = "ALTER TABLE \(table.sql(connection.product)) ADD COLUMN \(column)"
         do {
             return try settings.database.address.explainingPermissionErrors {
-                try alter(table, sql) { index(of: field, in: $0) != nil }
+                try runDDL(table, sql) { columnIndex(of: field, in: $0) != nil }
             } remedy: {
                 "Run ALTER TABLE \(table.sql(.postgres)) OWNER TO \($0), or have the owner run \(sql)."
             }
@@ -196,7 +196,7 @@ final class TableWriter {
     }
 
     /// Runs DDL and returns the table's columns. An error is ignored if another task has made the same change.
-    private func alter(_ table: SQLTable, _ sql: String, isDone: ([TableColumn]) -> Bool) throws
+    private func runDDL(_ table: SQLTable, _ sql: String, isDone: ([TableColumn]) -> Bool) throws
         -> [TableColumn]
     {
         let outcome = Result { () throws(SQLError) in try connection.execute("\(sql: sql)") }
@@ -209,12 +209,12 @@ final class TableWriter {
         }
         try outcome.get()
         throw ConnectError(
-            .failed, "The database has shortened a name in: \(sql).",
+            .failed, "The database has truncated a table or column name in this statement: \(sql).",
             remedy: "Use shorter table and field names.")
     }
 
     /// Returns a column definition. Only a new table may have NOT NULL columns, because existing rows have no value.
-    private func definition(of field: SinkField, isNewTable: Bool) throws(ConnectError)
+    private func columnDefinition(of field: SinkField, isNewTable: Bool) throws(ConnectError)
         -> String
     {
         guard let type = encoder.columnType(field.schema, isKey: field.isKey) else {
@@ -222,7 +222,7 @@ final class TableWriter {
                 .data,
                 "The field '\(field.name)' has the type \(field.schema), for which the database has no column type.",
                 remedy:
-                    "Use a transform such as ExtractNewRecordState or Flatten, or leave it out of "
+                    "Use a transform such as ExtractNewRecordState or Flatten, or leave the field out of "
                     + "\(settings.name(of: Keys.valueFields))."
             )
         }

@@ -25,37 +25,52 @@ struct ValueEncoder {
 
     /// Returns the SQL type and the kind of a new column, or nil if the database has no type for the schema.
     func columnType(_ schema: Schema, isKey: Bool) -> (sql: String, kind: SQLColumn.Kind)? {
-        func pick(_ postgres: String, _ mariaDB: String, _ sqlite: String) -> String {
+        func typeNameForDialect(_ postgres: String, _ mariaDB: String, _ sqlite: String) -> String {
             product == .postgres ? postgres : product == .mariaDB ? mariaDB : sqlite
         }
         if createsDebeziumTypes, let type = debeziumColumnType(schema) { return type }
         let number = SQLColumn.Kind.decimal(precision: 0, scale: 0)
         switch schema.logicalType {
         case .decimal(let scale):
-            return (pick("DECIMAL", "DECIMAL(65,\(min(max(scale, 0), 30)))", "NUMERIC"), number)
-        case .date: return (pick("DATE", "DATE", "NUMERIC"), product == .sqlite ? number : .date)
-        case .time: return (pick("TIME", "TIME(3)", "NUMERIC"), product == .sqlite ? number : .time)
+            return (
+                typeNameForDialect("DECIMAL", "DECIMAL(65,\(min(max(scale, 0), 30)))", "NUMERIC"),
+                number
+            )
+        case .date:
+            return (
+                typeNameForDialect("DATE", "DATE", "NUMERIC"), product == .sqlite ? number : .date
+            )
+        case .time:
+            return (
+                typeNameForDialect("TIME", "TIME(3)", "NUMERIC"),
+                product == .sqlite ? number : .time
+            )
         case .timestamp:
             return product == .sqlite
-                ? ("NUMERIC", number) : (pick("TIMESTAMP", "DATETIME(3)", ""), .timestamp)
+                ? ("NUMERIC", number)
+                : (typeNameForDialect("TIMESTAMP", "DATETIME(3)", ""), .timestamp)
         case nil: break
         }
         switch schema.kind {
-        case .boolean: return (pick("BOOLEAN", "TINYINT", "INTEGER"), .boolean)
-        case .int8: return (pick("SMALLINT", "TINYINT", "INTEGER"), .int8)
-        case .int16: return (pick("SMALLINT", "SMALLINT", "INTEGER"), .int16)
-        case .int32: return (pick("INT", "INT", "INTEGER"), .int32)
-        case .int64: return (pick("BIGINT", "BIGINT", "INTEGER"), .int64)
-        case .float32: return (pick("REAL", "FLOAT", "REAL"), .float)
-        case .float64: return (pick("DOUBLE PRECISION", "DOUBLE", "REAL"), .double)
+        case .boolean: return (typeNameForDialect("BOOLEAN", "TINYINT", "INTEGER"), .boolean)
+        case .int8: return (typeNameForDialect("SMALLINT", "TINYINT", "INTEGER"), .int8)
+        case .int16: return (typeNameForDialect("SMALLINT", "SMALLINT", "INTEGER"), .int16)
+        case .int32: return (typeNameForDialect("INT", "INT", "INTEGER"), .int32)
+        case .int64: return (typeNameForDialect("BIGINT", "BIGINT", "INTEGER"), .int64)
+        case .float32: return (typeNameForDialect("REAL", "FLOAT", "REAL"), .float)
+        case .float64: return (typeNameForDialect("DOUBLE PRECISION", "DOUBLE", "REAL"), .double)
         case .string:
             // MariaDB's default collation would merge keys that differ only in case.
             return (
-                pick("TEXT", isKey ? "VARCHAR(256) COLLATE utf8mb4_bin" : "LONGTEXT", "TEXT"), .text
+                typeNameForDialect(
+                    "TEXT", isKey ? "VARCHAR(256) COLLATE utf8mb4_bin" : "LONGTEXT", "TEXT"), .text
             )
-        case .bytes: return (pick("BYTEA", isKey ? "VARBINARY(1024)" : "LONGBLOB", "BLOB"), .bytes)
+        case .bytes:
+            return (
+                typeNameForDialect("BYTEA", isKey ? "VARBINARY(1024)" : "LONGBLOB", "BLOB"), .bytes
+            )
         case .struct where schema.name == Self.variableScaleDecimal:
-            return (pick("DECIMAL", "DECIMAL(65,30)", "NUMERIC"), number)
+            return (typeNameForDialect("DECIMAL", "DECIMAL(65,30)", "NUMERIC"), number)
         case .array where product == .postgres && schema.valueSchema?.kind != .array:
             return schema.valueSchema.flatMap { columnType($0, isKey: false) }.map {
                 ($0.sql + "[]", .text)
@@ -92,12 +107,15 @@ struct ValueEncoder {
             return product != .postgres || kind == .bytes || kind == .text ? .bytes(bytes) : nil
         case .decimal(let number): return .text(number.plainText)
         case .date(let days):
-            return temporal(SQLDateTime(days: Int64(days)), valueKind: .date, kind: kind)
+            return encodeDateOrTime(SQLDateTime(days: Int64(days)), valueKind: .date, kind: kind)
         case .time(let time):
-            return temporal(SQLDateTime(milliseconds: Int64(time)), valueKind: .time, kind: kind)
+            return encodeDateOrTime(
+                SQLDateTime(milliseconds: Int64(time)), valueKind: .time, kind: kind)
         case .timestamp(let time):
-            return temporal(SQLDateTime(milliseconds: time), valueKind: .timestamp, kind: kind)
-        case .array(let elements): return schema.valueSchema.flatMap { array(elements, schema: $0) }
+            return encodeDateOrTime(
+                SQLDateTime(milliseconds: time), valueKind: .timestamp, kind: kind)
+        case .array(let elements):
+            return schema.valueSchema.flatMap { encodeArray(elements, schema: $0) }
         case .struct(let contents):
             guard schema.name == Self.variableScaleDecimal,
                 case .bytes(let bytes) = contents["value"],
@@ -163,13 +181,15 @@ struct ValueEncoder {
     }
 
     /// Encodes a date, time or timestamp. A numeric column receives milliseconds, as SQLite's JDBC driver writes.
-    private func temporal(_ time: SQLDateTime, valueKind: SQLColumn.Kind, kind: SQLColumn.Kind)
+    private func encodeDateOrTime(
+        _ time: SQLDateTime, valueKind: SQLColumn.Kind, kind: SQLColumn.Kind
+    )
         -> SQLValue
     {
         switch kind {
         case .int64, .decimal: return .integer(time.epochMilliseconds)
         default:
-            let local = valueKind == .timestamp ? database.local(time, for: kind) : time
+            let local = valueKind == .timestamp ? database.localDateTime(time, for: kind) : time
             return text(local, kind: valueKind)
         }
     }
@@ -192,7 +212,7 @@ struct ValueEncoder {
         return Int32(exactly: days).map { SQLDateTime(days: Int64($0), microseconds: Int64(rest)) }
     }
 
-    private func array(_ elements: [Value], schema: Schema) -> SQLValue? {
+    private func encodeArray(_ elements: [Value], schema: Schema) -> SQLValue? {
         guard product == .postgres, schema.kind != .array,
             let kind = columnType(schema, isKey: false)?.kind
         else { return nil }

@@ -90,7 +90,7 @@ final class WritePlan {
     /// Returns the names of the columns at `indexes`, for use in an error message.
     func names(at indexes: [Int]) -> String { indexes.map { names[$0] }.joined(separator: ", ") }
 
-    func row(_ record: SinkRecord) throws(ConnectError) -> Row {
+    func encodeRow(_ record: SinkRecord) throws(ConnectError) -> Row {
         var row = Row(record: record)
         row.values.reserveCapacity(columns.count)
         for (field, target) in columns {
@@ -116,7 +116,7 @@ final class WritePlan {
                     .data,
                     "The field '\(field.name)' of the type \(value.typeName) cannot be stored in \(table).",
                     remedy:
-                        "Flatten or convert it with a transform, or leave it out of \(fieldsSetting)."
+                        "Flatten or convert the field with a transform, or leave the field out of \(fieldsSetting)."
                 )
             }
             row.values.append(parameter)
@@ -125,12 +125,12 @@ final class WritePlan {
     }
 
     /// Returns the statement for up to `rowsMax` rows.
-    func statement(_ rows: [[SQLValue]]) -> SQLStatement {
+    func makeStatement(_ rows: [[SQLValue]]) -> SQLStatement {
         switch operation {
-        case .update: return update(rows[0], except: [])
+        case .update: return updateStatement(rows[0], except: [])
         // The sink uses DELETE, because MariaDB's TRUNCATE would commit the transaction.
         case .truncate: return "DELETE FROM \(sql: table.sql(product))"
-        case .delete: return delete(rows)
+        case .delete: return deleteStatement(rows)
         case .insert, .upsert:
             var statement: SQLStatement =
                 "INSERT INTO \(sql: table.sql(product)) (\(sql: names.joined(separator: ", ")))"
@@ -145,7 +145,7 @@ final class WritePlan {
     }
 
     /// Returns an UPDATE statement that sets all columns except the columns at the indexes `unchanged`.
-    func update(_ row: [SQLValue], except unchanged: [Int]) -> SQLStatement {
+    func updateStatement(_ row: [SQLValue], except unchanged: [Int]) -> SQLStatement {
         var statement: SQLStatement = "UPDATE \(sql: table.sql(product)) SET "
         let changed = row.indices.dropFirst(keyCount).filter { !unchanged.contains($0) }
         append(changed.isEmpty ? [0] : changed, of: row, separator: ", ", to: &statement)
@@ -154,7 +154,7 @@ final class WritePlan {
         return statement
     }
 
-    private func delete(_ rows: [[SQLValue]]) -> SQLStatement {
+    private func deleteStatement(_ rows: [[SQLValue]]) -> SQLStatement {
         var statement: SQLStatement = "DELETE FROM \(sql: table.sql(product)) WHERE "
         guard keyCount > 1 else {
             statement.append(sql: "\(names[0]) IN ")

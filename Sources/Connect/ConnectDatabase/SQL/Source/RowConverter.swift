@@ -19,7 +19,7 @@ struct RowConverter {
         granularity = settings[SourceSettings.granularity]
         var builder = SchemaBuilder(.struct, name: name)
         for column in columns {
-            let schema = Self.schema(of: column.kind, settings: settings)
+            let schema = Self.connectSchema(of: column.kind, settings: settings)
             builder.addField(column.name, column.isRequired ? schema : schema.optional())
         }
         schema = builder.build()
@@ -41,7 +41,7 @@ struct RowConverter {
         return Struct(schema, values: values)
     }
 
-    private static func schema(of kind: SQLColumn.Kind, settings: SourceSettings) -> Schema {
+    private static func connectSchema(of kind: SQLColumn.Kind, settings: SourceSettings) -> Schema {
         switch kind {
         case .boolean: .boolean
         case .int8: .int8
@@ -55,7 +55,8 @@ struct RowConverter {
         case .date: .date
         case .time: .time
         case .decimal(let precision, let scale):
-            decimal(precision: precision, scale: scale, mapping: settings.effectiveNumericMapping)
+            decimalSchema(
+                precision: precision, scale: scale, mapping: settings.effectiveNumericMapping)
         case .timestamp, .zonedTimestamp:
             switch settings[SourceSettings.granularity] {
             case .logical: .timestamp
@@ -65,7 +66,9 @@ struct RowConverter {
         }
     }
 
-    private static func decimal(precision: Int, scale: Int, mapping: SourceSettings.NumericMapping)
+    private static func decimalSchema(
+        precision: Int, scale: Int, mapping: SourceSettings.NumericMapping
+    )
         -> Schema
     {
         let fits = (1...18).contains(precision)
@@ -90,10 +93,12 @@ struct RowConverter {
         switch schema.logicalType {
         case .decimal(let scale): return BigDecimal(text)?.rescaled(to: scale).map { .decimal($0) }
         case .date:
-            return parse(value, SQLDateTime.init(timestamp:)).flatMap { Int32(exactly: $0.days) }
-                .map { .date($0) }
+            return parseDateTime(value, SQLDateTime.init(timestamp:)).flatMap {
+                Int32(exactly: $0.days)
+            }
+            .map { .date($0) }
         case .time:
-            return parse(value, SQLDateTime.init(time:)).flatMap {
+            return parseDateTime(value, SQLDateTime.init(time:)).flatMap {
                 Int32(exactly: $0.epochMilliseconds)
             }.map { .time($0) }
         case .timestamp, nil: break
@@ -119,11 +124,13 @@ struct RowConverter {
         if case .integer(let milliseconds) = value {
             return SQLDateTime(milliseconds: milliseconds)
         }
-        return parse(value, SQLDateTime.init(timestamp:)).map { database.instant($0, from: kind) }
+        return parseDateTime(value, SQLDateTime.init(timestamp:)).map {
+            database.instant($0, from: kind)
+        }
     }
 
     /// Parses a date or a time. An integer is read as milliseconds, which is how SQLite's JDBC driver stores times.
-    private func parse(_ value: SQLValue, _ parser: (ArraySlice<UInt8>) -> SQLDateTime?)
+    private func parseDateTime(_ value: SQLValue, _ parser: (ArraySlice<UInt8>) -> SQLDateTime?)
         -> SQLDateTime?
     {
         if case .integer(let milliseconds) = value {

@@ -34,7 +34,7 @@ final class SQLSourceConnector: SourceConnector {
         where offset.entries.contains(where: { $0.value.integer == nil }) {
             throw ConnectError(
                 .config,
-                "The offset's incrementing, timestamp and timestamp_nanos must be integers."
+                "The offset's fields incrementing, timestamp and timestamp_nanos must be integers."
             )
         }
         return true
@@ -72,7 +72,7 @@ final class SQLSourceTask: SourceTask {
     func poll() throws(ConnectError) -> [SourceRecord] {
         var records: [SourceRecord] = []
         do {
-            try context.interruption.cancelling(cancellation) { try read(into: &records) }
+            try context.interruption.cancelling(cancellation) { try readRecords(into: &records) }
         } catch {
             connection = nil
             pollers.forEach { $0.abandonQuery() }
@@ -84,7 +84,7 @@ final class SQLSourceTask: SourceTask {
 
     func stop() { connection = nil }
 
-    private func read(into records: inout [SourceRecord]) throws {
+    private func readRecords(into records: inout [SourceRecord]) throws {
         let connection =
             try connection ?? settings.database.connect(context, cancellation: cancellation)
         self.connection = connection
@@ -140,7 +140,7 @@ final class SQLSourceTask: SourceTask {
             ).filter(settings.selects)
             guard !found.isEmpty else {
                 throw ConnectError(
-                    .retriable, "No table matches the settings.",
+                    .retriable, "No table matches the connector's table filters.",
                     remedy: "Create the table, or check table.include.list.")
             }
             if let shared = Dictionary(grouping: found, by: \.name).filter({ $0.value.count > 1 })

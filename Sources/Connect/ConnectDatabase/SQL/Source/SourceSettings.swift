@@ -51,9 +51,9 @@ struct SourceSettings {
         "timestamp.column.name", default: [],
         "The columns that hold a row's modification time. The first column that is not null is used."
     )
-    static let incrementingMapping = mapping(
+    static let incrementingMapping = columnMappingSetting(
         "incrementing.column.mapping", "Each table's incrementing column, as PATTERN:COLUMN.")
-    static let timestampMapping = mapping(
+    static let timestampMapping = columnMappingSetting(
         "timestamp.columns.mapping", "Each table's timestamp columns, as PATTERN:[A|B].")
     static let initialTimestamp = ConfigKey.long(
         "timestamp.initial", default: 0, in: -1...253_402_300_799_999,
@@ -133,7 +133,7 @@ struct SourceSettings {
             problems.append(
                 ConfigProblem(
                     Self.query.name,
-                    "The setting query needs topic.prefix, and cannot be combined with a list of tables."
+                    "The setting 'query' needs topic.prefix, and cannot be combined with a list of tables."
                 ))
         }
         if self[Self.mode].usesTimestamp, self[Self.timestampColumns].isEmpty,
@@ -169,7 +169,9 @@ struct SourceSettings {
         return try self[key].first { try names.contains(where: $0.tables.matches) }?.columns
     }
 
-    private static func mapping(_ name: String, _ help: String) -> ConfigKey<[ColumnMapping]> {
+    private static func columnMappingSetting(_ name: String, _ help: String) -> ConfigKey<
+        [ColumnMapping]
+    > {
         ConfigKey.list(name, default: [], help).map { texts throws(InvalidValue) in
             try texts.map(ColumnMapping.init)
         }

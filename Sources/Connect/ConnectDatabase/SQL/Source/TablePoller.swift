@@ -6,7 +6,7 @@ final class TablePoller {
     private typealias Keys = SourceSettings
 
     /// The state of a query whose rows are being read.
-    private struct Scan {
+    private struct RunningQuery {
         let converter: RowConverter
         let incrementingIndex: Int?
         /// The type of the extra timestamp column that the query appends to each row in the timestamp modes.
@@ -25,7 +25,7 @@ final class TablePoller {
     private var incrementing: Int64?
     private var timestamp: SQLDateTime?
     private var lastOffset: SourceOffset = [:]
-    private var scan: Scan?
+    private var scan: RunningQuery?
 
     /// Creates a poller that resumes at the stored offset. The poller looks up the source partition under several table
     /// names, because releases of Confluent's JDBC source qualify the name differently.
@@ -91,7 +91,7 @@ final class TablePoller {
                 name: column.name, kind: column.kind,
                 isRequired: columns.contains { $0.name == column.name && $0.isRequired })
         }
-        scan = Scan(
+        scan = RunningQuery(
             converter: try RowConverter(result, name: table?.name, settings: settings),
             incrementingIndex: key.flatMap { result.index(named: $0.name) },
             timestampKind: dates.first?.kind)
@@ -161,7 +161,7 @@ final class TablePoller {
         else {
             throw ConnectError(.failed, "The database did not return its current time.")
         }
-        func text(_ instant: SQLDateTime) -> String {
+        func formatTimestamp(_ instant: SQLDateTime) -> String {
             settings.database.local(instant, for: kind).sqlText(
                 hasDate: true, hasTime: true, digits: product == .sqlite ? 3 : 6)
         }
@@ -169,8 +169,8 @@ final class TablePoller {
         if timestamp == nil, initial != 0 {
             timestamp = initial < 0 ? now : SQLDateTime(milliseconds: initial)
         }
-        let start = text(timestamp ?? SQLDateTime())
-        let end = text(
+        let start = formatTimestamp(timestamp ?? SQLDateTime())
+        let end = formatTimestamp(
             SQLDateTime(
                 days: now.days, microseconds: now.microseconds - Int64(settings[Keys.delay]) * 1_000
             ))
@@ -191,7 +191,7 @@ final class TablePoller {
         guard let name = name.isEmpty ? columns.first(where: \.isAutoIncrement)?.name : name else {
             throw trackingColumnError("has no auto-increment column")
         }
-        let column = try column(name, in: columns)
+        let column = try requireColumn(name, in: columns)
         try requireNotNull([column])
         return column
     }
@@ -203,12 +203,12 @@ final class TablePoller {
         guard !names.isEmpty else {
             throw trackingColumnError("has no entry in timestamp.columns.mapping")
         }
-        let dates = try names.map { try column($0, in: columns) }
+        let dates = try names.map { try requireColumn($0, in: columns) }
         try requireNotNull(dates)
         return dates
     }
 
-    private func column(_ name: String, in columns: [TableColumn]) throws -> TableColumn {
+    private func requireColumn(_ name: String, in columns: [TableColumn]) throws -> TableColumn {
         guard let index = columns.index(named: name) else {
             throw trackingColumnError("has no column '\(name)'")
         }

@@ -42,9 +42,9 @@ enum S3Settings {
     static let bucket = ConfigKey.string("s3.bucket.name", "The name of the S3 bucket.").importance(
         .high
     )
-    .require("The value is not a bucket name.", isHostLabel)
+    .require("The value is not a valid S3 bucket name.", isHostLabel)
     static let region = ConfigKey.string("s3.region", default: "us-west-2", "The bucket's region.")
-        .require("The value is not a region.", isHostLabel)
+        .require("The value is not a valid AWS region name.", isHostLabel)
     static let endpoint = ConfigKey.string(
         "store.url", default: "", "The URL of a store other than Amazon S3."
     )
@@ -79,7 +79,8 @@ enum S3Settings {
         "s3.retry.backoff.ms", default: 200,
         "The wait before the first retry. It doubles, up to one minute.")
 
-    static let format: ConfigKey<Format> = javaClass("format.class", "The format of the objects.")
+    static let format: ConfigKey<Format> = classNameSetting(
+        "format.class", "The format of the objects.")
     static let compression = ConfigKey<CompressionType>.choice(
         "s3.compression.type", default: CompressionType.none,
         "The compression of the objects, except in AvroFormat.")
@@ -97,7 +98,7 @@ enum S3Settings {
     static let bytesSeparator = ConfigKey.string(
         "format.bytearray.separator", default: "\\n",
         "The text after each record in ByteArrayFormat, with Java's escapes."
-    ).map { text throws(InvalidValue) in try unescaped(text) }
+    ).map { text throws(InvalidValue) in try resolveJavaEscapes(text) }
     static let nullBehavior = ConfigKey<NullBehavior>.choice(
         "behavior.on.null.values", default: .fail, "The handling of tombstones.")
 
@@ -122,7 +123,7 @@ enum S3Settings {
     static let offsetWidth = ConfigKey.int(
         "filename.offset.zero.pad.width", default: 10, in: 0...100,
         "The number of digits of the offset in a file name.")
-    static let partitioner: ConfigKey<PartitionerKind> = javaClass(
+    static let partitioner: ConfigKey<PartitionerKind> = classNameSetting(
         "partitioner.class", default: "io.confluent.connect.storage.partitioner.DefaultPartitioner",
         "The partitioner, which selects the directory of a record.")
     static let partitionFields = ConfigKey.list(
@@ -165,7 +166,7 @@ enum S3Settings {
         ConfigKey.className(
             "s3.credentials.provider.class", default: "", "Only AWS's default chain is supported."
         )
-        .require("Only the default chain is supported.") { name in
+        .require("Only AWS's default credentials provider chain is supported.") { name in
             name.isEmpty
                 || ["DefaultAWSCredentialsProviderChain", "DefaultCredentialsProvider"].contains(
                     where: name.hasSuffix)
@@ -197,7 +198,7 @@ enum S3Settings {
             ConfigProblem($0, "\(kind.rawValue) needs the setting \($0).")
         }
         let language = config[locale].lowercased().prefix { $0.isLetter }
-        // Text between apostrophes is literal. These letters stand for the names of months, days, eras and half-days.
+        // Text between apostrophes is literal. The pattern letters below produce names, such as month names.
         let pieces = config[pathFormat].pattern.split(
             separator: "'", omittingEmptySubsequences: false)
         let hasNames = stride(from: 0, to: pieces.count, by: 2).contains { index in
@@ -218,7 +219,9 @@ enum S3Settings {
 
     /// Returns a setting that selects an enum case by the name of one of Confluent's classes. The setting rejects a
     /// class with the same simple name in another package, because that class may behave differently.
-    private static func javaClass<Choice: RawRepresentable<String> & CaseIterable & Sendable>(
+    private static func classNameSetting<
+        Choice: RawRepresentable<String> & CaseIterable & Sendable
+    >(
         _ name: String, default value: String? = nil, _ documentation: String
     ) -> ConfigKey<Choice> {
         let choices = Choice.allCases.map(\.rawValue).joined(separator: ", ")
@@ -229,14 +232,15 @@ enum S3Settings {
                         Choice(rawValue: String($0))
                     })
                 else {
-                    throw InvalidValue("The class must be one of Confluent's: \(choices).")
+                    throw InvalidValue(
+                        "The class must be one of these Confluent classes: \(choices).")
                 }
                 return choice
             }
     }
 
     /// Resolves Java's backslash escapes with the JSON parser, because JSON has the same escapes.
-    private static func unescaped(_ text: String) throws(InvalidValue) -> [UInt8] {
+    private static func resolveJavaEscapes(_ text: String) throws(InvalidValue) -> [UInt8] {
         do { return Array((try JSONValue(parsing: "\"\(text)\"").string ?? "").utf8) } catch {
             throw InvalidValue("The value has an invalid escape or an unescaped quotation mark.")
         }

@@ -4,7 +4,7 @@ internal import SchemaFormats
 
 /// The rules that determine the keys of the S3 objects and the encoding of the records in them.
 struct ObjectLayout {
-    private enum Format {
+    private enum RecordEncoding {
         case avro(AvroRecordEncoder, AvroCodec)
         case json(JSONConverter)
         case bytes
@@ -13,7 +13,7 @@ struct ObjectLayout {
     /// S3's limit on the length of a key, in bytes.
     private static let keyLengthMax = 1_024
 
-    private let format: Format
+    private let format: RecordEncoding
     /// The bytes that follow each record in an object.
     let separator: [UInt8]
     /// The gzip compression level, or nil if the objects are not compressed with gzip.

@@ -46,11 +46,13 @@ final class ObjectUpload {
     /// Buffers a record and its separator, without I/O.
     func append(_ bytes: [UInt8], separator: [UInt8]) throws(ConnectError) {
         if container != nil {
-            do { buffer += try container?.append(bytes) ?? [] } catch { throw avroError(error) }
+            do { buffer += try container?.append(bytes) ?? [] } catch {
+                throw avroEncodingError(error)
+            }
         } else if gzip != nil {
             uncompressed += bytes
             uncompressed += separator
-            if uncompressed.count >= Self.compressionInputSize { try compress(isLast: false) }
+            if uncompressed.count >= Self.compressionInputSize { try compressBuffer(isLast: false) }
         } else {
             buffer += bytes
             buffer += separator
@@ -70,8 +72,8 @@ final class ObjectUpload {
     }
 
     func complete() throws(ConnectError) {
-        try compress(isLast: true)
-        do { buffer += try container?.flush() ?? [] } catch { throw avroError(error) }
+        try compressBuffer(isLast: true)
+        do { buffer += try container?.flush() ?? [] } catch { throw avroEncodingError(error) }
         guard let uploadID else { return try client.putObject(key, SharedBytes(buffer)) }
         try uploadPart(ifAtLeast: 1)
         try client.perform { s3 throws(ObjectStoreError) in
@@ -84,11 +86,11 @@ final class ObjectUpload {
         if let uploadID { try client.abortUpload(key, upload: uploadID) }
     }
 
-    private func avroError(_ cause: any Error) -> ConnectError {
+    private func avroEncodingError(_ cause: any Error) -> ConnectError {
         ConnectError(.failed, "The Avro file \(key) could not be encoded: \(cause)")
     }
 
-    private func compress(isLast: Bool) throws(ConnectError) {
+    private func compressBuffer(isLast: Bool) throws(ConnectError) {
         do { try gzip?.compress(uncompressed, isLast: isLast, into: &buffer) } catch {
             throw ConnectError(.failed, "The gzip compression of \(key) failed: \(error).")
         }

@@ -15,10 +15,10 @@ struct EncodedRecord {
 /// no batch ─append→ open ─a rotation rule applies→ closing ─all objects are complete→ no batch
 /// ```
 final class PartitionWriter {
-    private final class Batch {
+    private final class OpenBatch {
         let first: EncodedRecord
         let deadline: Int64
-        /// The batch's last offset according to the journal. If it is set, the rotation rules do not apply.
+        /// The batch's last offset according to the journal. If the offset is set, the rotation rules are ignored.
         let journaledEnd: Int64?
         var lastOffset: Int64
         var (recordCount, byteCount) = (0, 0)
@@ -40,7 +40,7 @@ final class PartitionWriter {
     private let layout: ObjectLayout
     private let policy: RotationPolicy
     private var journal: RotationJournal?
-    private var batch: Batch?
+    private var batch: OpenBatch?
     /// The first offset of the open batch or, if no batch is open, the offset that follows the last batch.
     private var boundary: Int64 = 0
     /// The approximate memory use of the batch, in bytes.
@@ -74,7 +74,9 @@ final class PartitionWriter {
     func write(_ record: EncodedRecord, partitioner: inout Partitioner, now: Int64)
         throws(ConnectError)
     {
-        if let batch, batch.isClosing || ends(batch, before: record, now: now) { try rotate() }
+        if let batch, batch.isClosing || shouldRotate(batch, before: record, now: now) {
+            try rotate()
+        }
         let batch = try openBatch(for: record, partitioner: &partitioner, now: now)
         let directory = policy.hasOneDirectory ? batch.first.directory : record.directory
         let directoryBytes = Array(directory.utf8)
@@ -147,7 +149,7 @@ final class PartitionWriter {
 
     /// Returns the open batch, or starts a new batch with `record`.
     private func openBatch(for record: EncodedRecord, partitioner: inout Partitioner, now: Int64)
-        throws(ConnectError) -> Batch
+        throws(ConnectError) -> OpenBatch
     {
         if let batch { return batch }
         let entry = journal?.entry(startingWith: record.source)
@@ -156,14 +158,14 @@ final class PartitionWriter {
             first.time = entry.time
             first.directory = try partitioner.directory(of: record.source, time: entry.time)
         }
-        let started = Batch(
+        let started = OpenBatch(
             first: first, deadline: policy.deadline(forBatchAt: now),
             journaledEnd: entry?.lastOffset)
         (batch, boundary) = (started, record.source.offset)
         return started
     }
 
-    private func ends(_ batch: Batch, before next: EncodedRecord, now: Int64) -> Bool {
+    private func shouldRotate(_ batch: OpenBatch, before next: EncodedRecord, now: Int64) -> Bool {
         // Offsets go backwards after the topic was truncated or recreated.
         if batch.recordCount > 0, next.source.offset <= batch.lastOffset { return true }
         // An Avro file has one schema. Within a journaled batch, the schema changes only if the converter was changed.

@@ -4,7 +4,7 @@ internal import TimeFormats
 
 /// The rule that selects a record's directory below its topic, such as `partition=0` or `year=2026/month=01`.
 struct Partitioner {
-    private enum Rule {
+    private enum PartitioningRule {
         case kafkaPartition
         case fields([String])
         case time(DateFormat, duration: Int64)
@@ -27,7 +27,7 @@ struct Partitioner {
 
     let zone: TimeZone
     let timeSource: S3Settings.TimeSource
-    private let rule: Rule
+    private let rule: PartitioningRule
     private let timePath: [String]
     private let delimiter: String
     /// The start and the directory of the most recently used time span, which are cached to avoid formatting.
@@ -38,7 +38,9 @@ struct Partitioner {
         timePath = config[S3Settings.timeField].split(separator: ".").map(String.init)
         let delimiter = config[S3Settings.directoryDelimiter]
         self.delimiter = delimiter
-        func calendar(_ units: [String], duration: Int64) throws(ConnectError) -> Rule {
+        func timeBasedRule(_ units: [String], duration: Int64) throws(ConnectError)
+            -> PartitioningRule
+        {
             do {
                 return .time(
                     try DateFormat(setting: units.joined(separator: delimiter), dialect: .joda),
@@ -56,20 +58,20 @@ struct Partitioner {
             rule = .time(
                 config[S3Settings.pathFormat], duration: Int64(config[S3Settings.partitionDuration])
             )
-        case .daily: rule = try calendar(day, duration: .millisPerDay)
-        case .hourly: rule = try calendar(day + ["'hour'=HH"], duration: 3_600_000)
+        case .daily: rule = try timeBasedRule(day, duration: .millisPerDay)
+        case .hourly: rule = try timeBasedRule(day + ["'hour'=HH"], duration: 3_600_000)
         }
     }
 
     var isTimeBased: Bool { if case .time = rule { true } else { false } }
 
-    /// Returns the directory of a record whose time is `time`.
+    /// Returns the S3 directory for a record, given the record's partitioning time in milliseconds.
     mutating func directory(of next: SinkRecord, time: Int64) throws(ConnectError) -> String {
         switch rule {
         case .kafkaPartition: return "partition=\(next.origin.partition)"
         case .fields(let names):
             let parts = try names.map { name throws(ConnectError) in
-                let value = Self.field(name, of: next.record.value.value)
+                let value = Self.fieldValue(name, of: next.record.value.value)
                 guard let value,
                     value.isNull || value.integer != nil || value.kind == .string
                         || value.kind == .boolean
@@ -81,7 +83,7 @@ struct Partitioner {
                 }
                 return "\(name)=\(value.javaText)"
             }
-            return try Self.checked(parts.joined(separator: delimiter))
+            return try Self.validatedDirectory(parts.joined(separator: delimiter))
         case .time(let format, let duration):
             let local = time &+ zone.offset(atMillis: time)
             let start = local &- local.floorModulo(duration)
@@ -102,18 +104,18 @@ struct Partitioner {
         case .wallClock: time = now
         case .record: time = record.timestamp
         case .field:
-            let value = timePath.reduce(record.value.value) { Self.field($1, of: $0) ?? .null }
+            let value = timePath.reduce(record.value.value) { Self.fieldValue($1, of: $0) ?? .null }
             time = value.integer ?? value.epochMillis ?? value.string.flatMap(Self.parseISO8601)
         }
         guard let time else {
             throw ConnectError(
-                .data, "The record has no valid time.",
+                .data, "The record has no valid time from which to derive its S3 directory.",
                 remedy: "Check timestamp.extractor and timestamp.field.")
         }
         return time
     }
 
-    private static func field(_ name: String, of value: Value) -> Value? {
+    private static func fieldValue(_ name: String, of value: Value) -> Value? {
         if case .map(let entries) = value { return entries[name] }
         return value.struct.flatMap { contents in
             contents.schema.field(name).map(contents.valueOrDefault)
@@ -121,7 +123,7 @@ struct Partitioner {
     }
 
     /// Throws for a directory that S3 would reject, or that a file-backed object store would resolve to another path.
-    private static func checked(_ directory: String) throws(ConnectError) -> String {
+    private static func validatedDirectory(_ directory: String) throws(ConnectError) -> String {
         let segments = directory.utf8.split(separator: UInt8(ascii: "/"))
         guard !directory.utf8.contains(0),
             !segments.contains(where: { $0.elementsEqual(".".utf8) || $0.elementsEqual("..".utf8) })

@@ -8,7 +8,7 @@ internal import ObjectStore
 struct RotationJournal {
     struct Entry: Equatable {
         let firstOffset: Int64
-        /// The first record's timestamp, which distinguishes it from a record of a recreated topic at that offset.
+        /// The first record's timestamp, which detects that a recreated topic has another record at the same offset.
         let firstTimestamp: Int64
         let lastOffset: Int64
         /// The time from which the partitioner derived the batch's directory.
@@ -36,8 +36,8 @@ struct RotationJournal {
             }
             guard numbers.count == 4 else {
                 throw ConnectError(
-                    .fatal, "The S3 object \(key) is corrupt.",
-                    remedy: "Delete it and restart the task.")
+                    .fatal, "The rotation journal in the S3 object \(key) is corrupt.",
+                    remedy: "Delete that S3 object and restart the task.")
             }
             entries.append(
                 Entry(

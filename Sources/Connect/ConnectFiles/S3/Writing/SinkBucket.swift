@@ -92,10 +92,10 @@ extension ConnectError {
             case .missingCredentials:
                 "Set aws.access.key.id and aws.secret.access.key, or give the worker an AWS role."
             case .invalidCredentials: "Check aws.access.key.id and aws.secret.access.key."
-            case .unavailable: "Check the state of the object store."
+            case .unavailable: "Check that the object store is running and reachable."
             case .incompleteResponse: "Check that store.url refers to an S3 service."
             case .accessDenied:
-                "Allow s3:PutObject, s3:GetObject, s3:ListBucket and s3:AbortMultipartUpload."
+                "Grant the connector s3:PutObject, s3:GetObject, s3:ListBucket and s3:AbortMultipartUpload."
             case .clockSkew: "Correct the worker's clock."
             case .noSuchBucket: "Create the bucket, or correct s3.bucket.name."
             case .noSuchUpload: "Restart the task, which writes the object again."

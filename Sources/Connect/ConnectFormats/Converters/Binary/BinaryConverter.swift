@@ -24,11 +24,11 @@ final class BinaryConverter: Converter, HeaderConverter {
         case (.null, _): return nil
         case (.bytes(let bytes), .bytes): return bytes
         case (.boolean(let flag), .boolean): return [flag ? 1 : 0]
-        case (.int16(let number), .int16): return Self.bytes(of: number)
-        case (.int32(let number), .int32): return Self.bytes(of: number)
-        case (.int64(let number), .int64): return Self.bytes(of: number)
-        case (.float32(let number), .float32): return Self.bytes(of: number.bitPattern)
-        case (.float64(let number), .float64): return Self.bytes(of: number.bitPattern)
+        case (.int16(let number), .int16): return Self.bigEndianBytes(of: number)
+        case (.int32(let number), .int32): return Self.bigEndianBytes(of: number)
+        case (.int64(let number), .int64): return Self.bigEndianBytes(of: number)
+        case (.float32(let number), .float32): return Self.bigEndianBytes(of: number.bitPattern)
+        case (.float64(let number), .float64): return Self.bigEndianBytes(of: number.bitPattern)
         default:
             throw ConnectError(
                 .data,
@@ -57,7 +57,7 @@ final class BinaryConverter: Converter, HeaderConverter {
         return SchemaAndValue(schema, value)
     }
 
-    private static func bytes<Number: FixedWidthInteger>(of number: Number) -> [UInt8] {
+    private static func bigEndianBytes<Number: FixedWidthInteger>(of number: Number) -> [UInt8] {
         stride(from: Number.bitWidth - 8, through: 0, by: -8).map {
             UInt8(truncatingIfNeeded: number >> $0)
         }

@@ -34,7 +34,7 @@ extension ByteWriter {
                 break
             }
         }
-        if needsEscapes { escaped(bytes) } else { utf8(text) }
+        if needsEscapes { writeEscaped(bytes) } else { utf8(text) }
         ascii("\"")
     }
 
@@ -48,7 +48,7 @@ extension ByteWriter {
         ascii("\"")
     }
 
-    private mutating func escaped(_ bytes: Span<UInt8>) {
+    private mutating func writeEscaped(_ bytes: Span<UInt8>) {
         var index = 0
         while index < bytes.count {
             let byte = bytes[index]
@@ -61,20 +61,20 @@ extension ByteWriter {
             case 0x0A: utf8("\\n")
             case 0x0C: utf8("\\f")
             case 0x0D: utf8("\\r")
-            case 0..<0x20: unicodeEscape(UInt32(byte))
+            case 0..<0x20: writeUnicodeEscape(UInt32(byte))
             case 0xF0...:
                 // Jackson escapes a character outside the Basic Multilingual Plane as a surrogate pair.
                 var scalar = UInt32(byte & 0x07)
                 for next in index..<index + 3 { scalar = scalar << 6 | UInt32(bytes[next] & 0x3F) }
                 index += 3
-                unicodeEscape(0xD800 + (scalar - 0x10000) >> 10)
-                unicodeEscape(0xDC00 + scalar & 0x3FF)
+                writeUnicodeEscape(0xD800 + (scalar - 0x10000) >> 10)
+                writeUnicodeEscape(0xDC00 + scalar & 0x3FF)
             default: integer(byte)
             }
         }
     }
 
-    private mutating func unicodeEscape(_ unit: UInt32) {
+    private mutating func writeUnicodeEscape(_ unit: UInt32) {
         utf8("\\u")
         for shift in stride(from: 12, through: 0, by: -4) {
             let digit = UInt8(unit >> shift & 0xF)

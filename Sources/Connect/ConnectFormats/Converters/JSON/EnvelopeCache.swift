@@ -3,7 +3,7 @@ internal import ConnectAPI
 
 /// The parsed schemas of JSON envelopes, keyed by the bytes that precede the payload.
 struct EnvelopeCache {
-    /// The limit on the total size of the keys. A full cache is emptied.
+    /// The limit on the total size of the keys. The cache is emptied when it reaches this limit.
     private static let bytesMax = 4 << 20
     private static let opening = Array(#"{"schema":{"#.utf8)
     private static let separator = Array(#","payload":"#.utf8)
@@ -19,7 +19,7 @@ struct EnvelopeCache {
     mutating func split(_ bytes: [UInt8]) -> (schema: Schema, payload: ArraySlice<UInt8>)? {
         guard bytes.last == UInt8(ascii: "}") else { return nil }
         if latest.map({ $0.prefix == SharedBytes(bytes.prefix($0.prefix.count)) }) != true {
-            guard let prefix = Self.prefix(of: bytes), let schema = schemas[prefix] else {
+            guard let prefix = Self.envelopePrefix(of: bytes), let schema = schemas[prefix] else {
                 return nil
             }
             latest = (prefix, schema)
@@ -28,8 +28,8 @@ struct EnvelopeCache {
     }
 
     /// Caches the schema of a valid record. Returns the cached instance, which later records with this schema share.
-    mutating func remember(_ schema: Schema, of bytes: [UInt8]) -> Schema {
-        guard let prefix = Self.prefix(of: bytes) else { return schema }
+    mutating func cacheSchema(_ schema: Schema, of bytes: [UInt8]) -> Schema {
+        guard let prefix = Self.envelopePrefix(of: bytes) else { return schema }
         if let known = schemas[prefix] { return known }
         if schemas.count >= capacity || byteCount > Self.bytesMax {
             (schemas, byteCount) = ([:], 0)
@@ -40,7 +40,7 @@ struct EnvelopeCache {
     }
 
     /// Returns the bytes up to the payload, if the record is written without white space and has its schema first.
-    private static func prefix(of bytes: [UInt8]) -> SharedBytes? {
+    private static func envelopePrefix(of bytes: [UInt8]) -> SharedBytes? {
         guard bytes.starts(with: opening) else { return nil }
         var (index, depth, isInString) = (opening.count, 1, false)
         while index < bytes.count, depth > 0 {

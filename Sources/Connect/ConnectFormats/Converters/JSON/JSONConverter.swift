@@ -60,7 +60,7 @@ public final class JSONConverter: Converter, HeaderConverter {
             schemasEnabled: config[Self.schemasEnabled], decimalFormat: config[Self.decimalFormat],
             replacesNullWithDefault: config[.replacesNull], cacheSize: config[Self.cacheSize])
         guard schemasEnabled, let text = config[Self.schemaContent], !text.isEmpty else { return }
-        do { fixedSchema = try decoder.schema(from: Self.parse(Array(text.utf8)[...])) } catch {
+        do { fixedSchema = try decoder.schema(from: Self.parseJSON(Array(text.utf8)[...])) } catch {
             throw ConnectError(.config, "The setting schema.content is invalid. \(error.message)")
         }
     }
@@ -90,14 +90,14 @@ public final class JSONConverter: Converter, HeaderConverter {
         decoder.beginRecord(size: bytes.count)
         guard schemasEnabled, fixedSchema == nil else {
             let isBlank = fixedSchema == nil && bytes.allSatisfy { $0 <= 0x20 }
-            return try decoder.data(from: isBlank ? .null : Self.parse(bytes[...]), fixedSchema)
+            return try decoder.data(from: isBlank ? .null : Self.parseJSON(bytes[...]), fixedSchema)
         }
         if let (schema, payload) = envelopes.split(bytes) {
-            let result = Result { () throws(ConnectError) in try Self.parse(payload) }
+            let result = Result { () throws(ConnectError) in try Self.parseJSON(payload) }
             // After a failure, the whole record is parsed below, so that the error describes the whole record.
             if case .success(let json) = result { return try decoder.data(from: json, schema) }
         }
-        let json = try Self.parse(bytes[...])
+        let json = try Self.parseJSON(bytes[...])
         guard json.members?.count == 2, let schemaJSON = json["schema"],
             let payload = json["payload"]
         else {
@@ -110,10 +110,10 @@ public final class JSONConverter: Converter, HeaderConverter {
         }
         guard schemaJSON != .null else { return try decoder.data(from: payload, nil) }
         let schema = try decoder.schema(from: schemaJSON)
-        return try decoder.data(from: payload, envelopes.remember(schema, of: bytes))
+        return try decoder.data(from: payload, envelopes.cacheSchema(schema, of: bytes))
     }
 
-    private static func parse(_ bytes: ArraySlice<UInt8>) throws(ConnectError) -> JSONValue {
+    private static func parseJSON(_ bytes: ArraySlice<UInt8>) throws(ConnectError) -> JSONValue {
         let remedy = "Use the converter that matches the topic's format."
         guard let text = String(validating: bytes, as: UTF8.self) else {
             throw ConnectError(

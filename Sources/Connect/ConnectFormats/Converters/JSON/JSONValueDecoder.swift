@@ -17,7 +17,7 @@ final class JSONValueDecoder {
 
     func data(from json: JSONValue, _ schema: Schema?) throws(ConnectError) -> SchemaAndValue {
         guard let schema else { return SchemaAndValue(nil, try schemalessValue(from: json)) }
-        return SchemaAndValue(schema, try value(from: json, schema))
+        return SchemaAndValue(schema, try decodeValue(from: json, schema))
     }
 
     private func schemalessValue(from json: JSONValue) throws(ConnectError) -> Value {
@@ -26,7 +26,7 @@ final class JSONValueDecoder {
         case .bool(let flag): return .boolean(flag)
         case .string(let text): return .string(text)
         case .number(let number):
-            return try Self.number(number, as: Self.isIntegral(number) ? .int64 : .float64)
+            return try Self.convertNumber(number, as: Self.isIntegral(number) ? .int64 : .float64)
         case .array(let elements): return .array(try elements.map(schemalessValue))
         case .object(let members):
             let entries = try members.map { member throws(ConnectError) in
@@ -36,18 +36,19 @@ final class JSONValueDecoder {
         }
     }
 
-    private func value(from json: JSONValue, _ schema: Schema) throws(ConnectError) -> Value {
+    private func decodeValue(from json: JSONValue, _ schema: Schema) throws(ConnectError) -> Value {
         if case .null = json {
             try expansion.add(.null, schema)
             if replacesNull, !schema.defaultValue.isNull { return schema.defaultValue }
             guard schema.isOptional else {
-                throw ConnectError(.data, "A required \(schema) is null or missing.")
+                throw ConnectError(
+                    .data, "A value is null or missing, but its schema \(schema) is required.")
             }
             return .null
         }
         if let type = schema.logicalType {
             guard let value = Self.logicalValue(from: json, type) else {
-                throw Self.mismatch(schema)
+                throw Self.schemaMismatchError(schema)
             }
             try expansion.add(value, schema)
             return value
@@ -55,13 +56,15 @@ final class JSONValueDecoder {
         switch (json, schema.kind) {
         case (.bool(let flag), .boolean): return .boolean(flag)
         case (.string(let text), .string): return .string(text)
-        case (.number(let number), let kind): return try Self.number(number, as: kind)
+        case (.number(let number), let kind): return try Self.convertNumber(number, as: kind)
         case (.string(let text), .bytes):
-            guard let bytes = SharedBytes(base64: text) else { throw Self.mismatch(schema) }
+            guard let bytes = SharedBytes(base64: text) else {
+                throw Self.schemaMismatchError(schema)
+            }
             return .bytes(bytes.array)
         case (.string(let text), .float32), (.string(let text), .float64):
             guard ["NaN", "Infinity", "-Infinity"].contains(text), let number = Double(text) else {
-                throw Self.mismatch(schema)
+                throw Self.schemaMismatchError(schema)
             }
             return schema.kind == .float32 ? .float32(Float(number)) : .float64(number)
         case (.array(let elements), .array):
@@ -69,19 +72,23 @@ final class JSONValueDecoder {
                 try elements.map { element throws(ConnectError) in
                     try data(from: element, schema.valueSchema).value
                 })
-        case (_, .map): return .map(try entries(from: json, schema).mergingDuplicateKeys())
-        case (.object(let members), .struct): return .struct(try contents(from: members, schema))
-        default: throw Self.mismatch(schema)
+        case (_, .map): return .map(try decodeMapEntries(from: json, schema).mergingDuplicateKeys())
+        case (.object(let members), .struct):
+            return .struct(try decodeStruct(from: members, schema))
+        default: throw Self.schemaMismatchError(schema)
         }
     }
 
-    private func entries(from json: JSONValue, _ schema: Schema) throws(ConnectError) -> [MapEntry]
+    private func decodeMapEntries(from json: JSONValue, _ schema: Schema) throws(ConnectError)
+        -> [MapEntry]
     {
         let pairs =
             schema.keySchema?.kind == .string
             ? json.members?.map { [.string($0.name), $0.value] }
             : json.array?.map { $0.array ?? [] }
-        guard let pairs, pairs.allSatisfy({ $0.count == 2 }) else { throw Self.mismatch(schema) }
+        guard let pairs, pairs.allSatisfy({ $0.count == 2 }) else {
+            throw Self.schemaMismatchError(schema)
+        }
         return try pairs.map { pair throws(ConnectError) in
             MapEntry(
                 key: try data(from: pair[0], schema.keySchema).value,
@@ -89,13 +96,14 @@ final class JSONValueDecoder {
         }
     }
 
-    private func contents(from members: [JSONValue.Member], _ schema: Schema) throws(ConnectError)
+    private func decodeStruct(from members: [JSONValue.Member], _ schema: Schema)
+        throws(ConnectError)
         -> Struct
     {
         try expansion.add(fieldsOf: schema)
         var ordered = [JSONValue](repeating: .null, count: schema.fields.count)
         for (position, member) in members.enumerated() {
-            // Members usually have the order of the fields, which saves the lookup.
+            // JSON members usually have the same order as the fields, so a lookup by name is rarely needed.
             let isInOrder = position < ordered.count && schema.fields[position].name == member.name
             if let index = isInOrder ? position : schema.field(member.name)?.index {
                 ordered[index] = member.value
@@ -103,7 +111,7 @@ final class JSONValueDecoder {
         }
         let values = try schema.fields.map { field throws(ConnectError) in
             do throws(ConnectError) {
-                return try value(from: ordered[field.index], field.schema)
+                return try decodeValue(from: ordered[field.index], field.schema)
             } catch {
                 throw error.inField(field.name)
             }
@@ -127,7 +135,8 @@ final class JSONValueDecoder {
     }
 
     /// Converts a number as Kafka does, which drops a fraction and wraps an integer that is too large.
-    private static func number(_ number: JSONNumber, as kind: Schema.Kind) throws(ConnectError)
+    private static func convertNumber(_ number: JSONNumber, as kind: Schema.Kind)
+        throws(ConnectError)
         -> Value
     {
         let text = number.text
@@ -151,7 +160,7 @@ final class JSONValueDecoder {
         !number.text.utf8.contains { $0 == UInt8(ascii: ".") || $0 | 0x20 == UInt8(ascii: "e") }
     }
 
-    private static func mismatch(_ schema: Schema) -> ConnectError {
+    private static func schemaMismatchError(_ schema: Schema) -> ConnectError {
         ConnectError(.data, "The JSON value is not a valid \(schema).")
     }
 }
@@ -180,7 +189,7 @@ extension JSONValueDecoder {
             builder.parameters.append(Schema.Parameter(member.name, text))
         }
         guard let defaultJSON = json["default"] else { return builder.build() }
-        builder.defaultValue = try value(from: defaultJSON, builder.build())
+        builder.defaultValue = try decodeValue(from: defaultJSON, builder.build())
         return builder.build()
     }
 
@@ -188,7 +197,8 @@ extension JSONValueDecoder {
         throws(ConnectError)
     {
         guard let fields else {
-            throw ConnectError(.data, "A struct schema has no array \"fields\".")
+            throw ConnectError(
+                .data, "A struct schema lacks the member \"fields\", which must be an array.")
         }
         var names: Set<String> = []
         for field in fields {

@@ -11,46 +11,46 @@ struct JSONValueEncoder {
     func write(_ value: Value, _ layout: JSONLayout?, to writer: inout ByteWriter)
         throws(ConnectError)
     {
-        @inline(__always) func expect(_ kind: Schema.Kind) throws(ConnectError) {
+        @inline(__always) func requireSchemaKind(_ kind: Schema.Kind) throws(ConnectError) {
             guard let schema = layout?.schema else { return }
             guard schema.kind == kind, case .none = schema.logicalType else {
-                throw Self.mismatch(value, schema)
+                throw Self.schemaMismatchError(value, schema)
             }
         }
         switch value {
         case .null: try writeNull(layout, to: &writer)
         case .boolean(let flag):
-            try expect(.boolean)
+            try requireSchemaKind(.boolean)
             writer.utf8(flag ? "true" : "false")
         case .int8(let number):
-            try expect(.int8)
+            try requireSchemaKind(.int8)
             writer.jsonInteger(Int64(number))
         case .int16(let number):
-            try expect(.int16)
+            try requireSchemaKind(.int16)
             writer.jsonInteger(Int64(number))
         case .int32(let number):
-            try expect(.int32)
+            try requireSchemaKind(.int32)
             writer.jsonInteger(Int64(number))
         case .int64(let number):
-            try expect(.int64)
+            try requireSchemaKind(.int64)
             writer.jsonInteger(number)
         case .float32(let number):
-            try expect(.float32)
+            try requireSchemaKind(.float32)
             writer.jsonFloat(number.javaText, isFinite: number.isFinite)
         case .float64(let number):
-            try expect(.float64)
+            try requireSchemaKind(.float64)
             writer.jsonFloat(number.javaText, isFinite: number.isFinite)
         case .string(let text):
-            try expect(.string)
+            try requireSchemaKind(.string)
             writer.jsonString(text)
         case .bytes(let bytes):
-            try expect(.bytes)
+            try requireSchemaKind(.bytes)
             writer.jsonBase64(bytes)
         case .array(let elements):
-            try expect(.array)
+            try requireSchemaKind(.array)
             try writeArray(elements, layout?.element, to: &writer)
         case .map(let entries):
-            try expect(.map)
+            try requireSchemaKind(.map)
             try writeMap(entries, layout, to: &writer)
         case .struct(let contents): try writeStruct(contents, layout, to: &writer)
         case .decimal, .date, .time, .timestamp:
@@ -85,10 +85,12 @@ struct JSONValueEncoder {
         case (.decimal(let number), .decimal(let scale)):
             guard number.scale == scale else {
                 throw ConnectError(
-                    .data, "A decimal has the scale \(number.scale), but its schema has \(scale).")
+                    .data,
+                    "A decimal has the scale \(number.scale), but its schema requires the scale \(scale)."
+                )
             }
             writer.jsonBase64(number.unscaledBytes)
-        default: throw Self.mismatch(value, schema)
+        default: throw Self.schemaMismatchError(value, schema)
         }
     }
 
@@ -131,7 +133,7 @@ struct JSONValueEncoder {
         guard let layout, contents.values.count == layout.fields.count,
             contents.schema === layout.schema
                 || (layout.schema.kind == .struct && contents.schema.fields == layout.schema.fields)
-        else { throw Self.mismatch(.struct(contents), layout?.schema) }
+        else { throw Self.schemaMismatchError(.struct(contents), layout?.schema) }
         writer.ascii("{")
         for index in layout.fields.indices {
             writer.bytes(layout.fields[index].prefix)
@@ -143,7 +145,7 @@ struct JSONValueEncoder {
         writer.ascii("}")
     }
 
-    private static func mismatch(_ value: Value, _ schema: Schema?) -> ConnectError {
+    private static func schemaMismatchError(_ value: Value, _ schema: Schema?) -> ConnectError {
         let expected =
             schema.map { "does not match its schema \($0)" } ?? "cannot be written without a schema"
         return ConnectError(.data, "A value of the type \(value.typeName) \(expected).")

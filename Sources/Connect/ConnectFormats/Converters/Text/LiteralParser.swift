@@ -9,7 +9,7 @@ extension SchemaAndValue {
     /// common schema.
     public init(inferringFrom text: String) {
         var parser = LiteralParser(text)
-        self = parser.document() ?? SchemaAndValue(.string, .string(text))
+        self = parser.parseWholeText() ?? SchemaAndValue(.string, .string(text))
     }
 }
 
@@ -29,8 +29,8 @@ private struct LiteralParser {
 
     init(_ text: String) { rest = Array(text.utf8)[...] }
 
-    mutating func document() -> SchemaAndValue? {
-        guard !take("\""), let result = value(depth: 1) else { return nil }
+    mutating func parseWholeText() -> SchemaAndValue? {
+        guard !take("\""), let result = parseValue(depth: 1) else { return nil }
         return rest.allSatisfy { $0 <= 0x20 } ? result : nil
     }
 
@@ -41,12 +41,12 @@ private struct LiteralParser {
         return true
     }
 
-    private mutating func value(depth: Int) -> SchemaAndValue? {
+    private mutating func parseValue(depth: Int) -> SchemaAndValue? {
         guard depth <= Self.depthMax else { return nil }
-        if take("\"") { return quoted() }
-        if take("[") { return array(depth: depth) }
-        if take("{") { return map(depth: depth) }
-        if let temporal = Self.temporal(startOf: &rest) { return temporal }
+        if take("\"") { return parseQuotedString() }
+        if take("[") { return parseArray(depth: depth) }
+        if take("{") { return parseMap(depth: depth) }
+        if let temporal = Self.parseDateOrTime(startOf: &rest) { return temporal }
         let token = rest.prefix(Self.numberLengthMax).prefix {
             $0 > 0x20 && !",:]}".utf8.contains($0)
         }
@@ -55,16 +55,16 @@ private struct LiteralParser {
         case "null": return .null
         case "true": return SchemaAndValue(.boolean, .boolean(true))
         case "false": return SchemaAndValue(.boolean, .boolean(false))
-        case let text: return token.first == UInt8(ascii: ".") ? nil : Self.number(text)
+        case let text: return token.first == UInt8(ascii: ".") ? nil : Self.parseNumber(text)
         }
     }
 
-    private mutating func quoted() -> SchemaAndValue? {
+    private mutating func parseQuotedString() -> SchemaAndValue? {
         var contents: ArraySlice<UInt8> = []
         while let byte = rest.popFirst() {
             if byte == UInt8(ascii: "\"") {
                 let text = String(decoding: contents, as: UTF8.self)
-                if let temporal = Self.temporal(startOf: &contents), contents.isEmpty {
+                if let temporal = Self.parseDateOrTime(startOf: &contents), contents.isEmpty {
                     return temporal
                 }
                 return budget.charge(text) ? SchemaAndValue(.string, .string(text)) : nil
@@ -76,29 +76,32 @@ private struct LiteralParser {
         return nil
     }
 
-    private mutating func array(depth: Int) -> SchemaAndValue? {
+    private mutating func parseArray(depth: Int) -> SchemaAndValue? {
         var elements: [SchemaAndValue] = []
         while !take("]") {
-            guard elements.isEmpty || take(","), let element = value(depth: depth + 1) else {
+            guard elements.isEmpty || take(","), let element = parseValue(depth: depth + 1) else {
                 return nil
             }
             elements.append(element)
         }
-        guard let (schema, values) = Self.unified(elements) else { return nil }
+        guard let (schema, values) = Self.convertToCommonSchema(elements) else { return nil }
         return SchemaAndValue(schema.map { .array(of: $0) }, .array(values))
     }
 
-    private mutating func map(depth: Int) -> SchemaAndValue? {
+    private mutating func parseMap(depth: Int) -> SchemaAndValue? {
         var (keys, values): ([SchemaAndValue], [SchemaAndValue]) = ([], [])
         while !take("}") {
-            guard keys.isEmpty || take(","), let key = value(depth: depth + 1), !key.value.isNull,
+            guard keys.isEmpty || take(","), let key = parseValue(depth: depth + 1),
+                !key.value.isNull,
                 take(":"),
-                let value = value(depth: depth + 1)
+                let value = parseValue(depth: depth + 1)
             else { return nil }
             keys.append(key)
             values.append(value)
         }
-        guard let keys = Self.unified(keys), let values = Self.unified(values) else { return nil }
+        guard let keys = Self.convertToCommonSchema(keys),
+            let values = Self.convertToCommonSchema(values)
+        else { return nil }
         let schema = keys.schema.flatMap { key in
             values.schema.map { Schema.map(keys: key, values: $0) }
         }
@@ -106,9 +109,10 @@ private struct LiteralParser {
             schema, .map(zip(keys.values, values.values).map(MapEntry.init).mergingDuplicateKeys()))
     }
 
-    /// Converts the elements to their common schema, if any. As in Kafka, the result is nil if some of them are null.
-    private static func unified(_ elements: [SchemaAndValue]) -> (schema: Schema?, values: [Value])?
-    {
+    /// Converts the elements to their common schema, if any. As in Kafka, the result is nil if an element is null.
+    private static func convertToCommonSchema(_ elements: [SchemaAndValue]) -> (
+        schema: Schema?, values: [Value]
+    )? {
         let (values, schemas) = (
             elements.map(\.value), elements.filter { !$0.value.isNull }.map(\.schema)
         )
@@ -123,7 +127,7 @@ private struct LiteralParser {
         return (widest, values.map { $0.convertedNumber(to: widest.kind) ?? $0 })
     }
 
-    private static func number(_ text: String) -> SchemaAndValue? {
+    private static func parseNumber(_ text: String) -> SchemaAndValue? {
         guard let decimal = BigDecimal(text), let double = Double(text), let float = Float(text)
         else { return nil }
         if abs(double) < 1e19, let whole = decimal.rescaled(to: 0)?.unscaledInt64 {
@@ -138,7 +142,7 @@ private struct LiteralParser {
     }
 
     /// Consumes a timestamp, a date or a time.
-    private static func temporal(startOf text: inout ArraySlice<UInt8>) -> SchemaAndValue? {
+    private static func parseDateOrTime(startOf text: inout ArraySlice<UInt8>) -> SchemaAndValue? {
         func take(_ shape: String, _ format: DateFormat) -> Int64? {
             let zero = UInt8(ascii: "0")
             guard text.starts(with: shape.utf8, by: { $1 == zero ? $0 &- zero < 10 : $0 == $1 })

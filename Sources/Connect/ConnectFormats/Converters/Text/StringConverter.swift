@@ -57,10 +57,10 @@ public final class StringConverter: Converter, HeaderConverter {
 
     /// Decodes the text. As in Java, U+FFFD replaces invalid bytes.
     public func decode(_ bytes: [UInt8]?, topic: String) -> SchemaAndValue {
-        SchemaAndValue(.optionalString, bytes.map { .string(text(from: $0)) } ?? .null)
+        SchemaAndValue(.optionalString, bytes.map { .string(decodeText(from: $0)) } ?? .null)
     }
 
-    private func text(from bytes: [UInt8]) -> String {
+    private func decodeText(from bytes: [UInt8]) -> String {
         switch encoding {
         case .utf8: return String(decoding: bytes, as: UTF8.self)
         case .latin1: return String(decoding: bytes.map(UInt16.init), as: UTF16.self)

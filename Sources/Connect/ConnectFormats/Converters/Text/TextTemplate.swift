@@ -1,11 +1,11 @@
 /// A text with placeholders such as `${topic}`.
 package struct TextTemplate: Sendable {
-    private enum Part {
+    private enum TemplatePart {
         case text(String)
         case placeholder(Int)
     }
 
-    private var parts: [Part] = []
+    private var parts: [TemplatePart] = []
 
     /// Parses a template. A placeholder that is not listed is literal text.
     package init(_ template: String, placeholders: [String]) {

@@ -5,7 +5,8 @@ extension Value {
     /// Returns nil if this value or `kind` is not numeric.
     package func convertedNumber(to kind: Schema.Kind) -> Value? {
         if let integer {
-            return Self.number(kind, whole: integer, float: Float(integer), double: Double(integer))
+            return Self.makeNumericValue(
+                kind, whole: integer, float: Float(integer), double: Double(integer))
         }
         if case .float32(let number) = self {
             return Value.float64(Double(number)).convertedNumber(to: kind)
@@ -13,23 +14,26 @@ extension Value {
         if case .float64(let number) = self {
             let whole =
                 kind == .int64
-                ? Self.saturated(number, to: Int64.self) : Self.saturated(number, to: Int32.self)
-            return Self.number(kind, whole: whole, float: Float(number), double: number)
+                ? Self.clampedInteger(number, to: Int64.self)
+                : Self.clampedInteger(number, to: Int32.self)
+            return Self.makeNumericValue(kind, whole: whole, float: Float(number), double: number)
         }
         guard case .decimal(let number) = self else { return nil }
-        return Self.number(
+        return Self.makeNumericValue(
             kind, whole: number.truncatedInt64, float: Float(number.description) ?? .nan,
             double: number.double)
     }
 
-    private static func saturated<Whole: FixedWidthInteger>(_ number: Double, to type: Whole.Type)
+    private static func clampedInteger<Whole: FixedWidthInteger>(
+        _ number: Double, to type: Whole.Type
+    )
         -> Int64
     {
         number.isNaN
             ? 0 : Int64(Whole(exactly: number.rounded(.towardZero)) ?? (number < 0 ? .min : .max))
     }
 
-    private static func number(
+    private static func makeNumericValue(
         _ kind: Schema.Kind, whole: @autoclosure () -> Int64, float: @autoclosure () -> Float,
         double: @autoclosure () -> Double
     ) -> Value? {

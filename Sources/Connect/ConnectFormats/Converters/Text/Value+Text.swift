@@ -50,7 +50,7 @@ extension Value {
             .decimal:
             return javaText
         case .date, .time, .timestamp:
-            // Kafka selects the format by the value, because Java represents all three types by one class.
+            // Kafka selects the format by the value, because Java uses one class for dates, times and timestamps.
             let millis = epochMillis ?? 0
             if (0..<Int64.millisPerDay).contains(millis) {
                 return LiteralFormat.time.format(millis)

@@ -41,7 +41,7 @@ struct AvroFormat: RegistryFormat {
         guard case .avro(let schema) = writer.schema else {
             throw ConnectError(expected: .avro, found: writer.schema)
         }
-        let value = try AvroValueWriter(schema: schema, options: options).value(
+        let value = try AvroValueWriter(schema: schema, options: options).avroValue(
             data.value, data.schema, as: schema.root)
         return try mappingPayloadError { () throws(PayloadError) in try schema.payload(for: value) }
     }
@@ -65,10 +65,10 @@ struct AvroFormat: RegistryFormat {
             try reader.avro.value(fromPayload: payload)
         }
         guard let values = reader.values else {
-            return SchemaAndValue(nil, AvroReader.schemaless(value))
+            return SchemaAndValue(nil, AvroReader.unwrapSchemaless(value))
         }
         var expansion = ValueExpansion(payloadSize: payload.count)
-        return SchemaAndValue(values.schema, try values.value(value, &expansion))
+        return SchemaAndValue(values.schema, try values.connectValue(value, &expansion))
     }
 }
 
@@ -108,7 +108,7 @@ package final class AvroRecordEncoder {
     /// Returns the binary encoding of a value.
     package func encode(_ data: SchemaAndValue) throws(ConnectError) -> [UInt8] {
         let schema = try schema(for: data.schema)
-        let value = try AvroValueWriter(schema: schema, options: options).value(
+        let value = try AvroValueWriter(schema: schema, options: options).avroValue(
             data.value, data.schema, as: schema.root)
         var bytes: [UInt8] = []
         try mappingPayloadError { () throws(PayloadError) in try schema.append(value, to: &bytes) }

@@ -19,7 +19,8 @@ struct AvroReader {
     var schema: Schema
     let shape: Shape
 
-    func value(_ value: AvroValue, _ expansion: inout ValueExpansion) throws(ConnectError) -> Value
+    func connectValue(_ value: AvroValue, _ expansion: inout ValueExpansion) throws(ConnectError)
+        -> Value
     {
         switch (shape, value) {
         case (.union(let positions, let fields), .union(let branch, let inner)):
@@ -27,27 +28,27 @@ struct AvroReader {
             // The struct of a union has a field for every branch.
             try expansion.add(fields.count)
             var union = Struct(schema)
-            union.values[position] = try fields[position].value(inner, &expansion)
+            union.values[position] = try fields[position].connectValue(inner, &expansion)
             return .struct(union)
-        case (_, .union(_, let inner)): return try self.value(inner, &expansion)
+        case (_, .union(_, let inner)): return try self.connectValue(inner, &expansion)
         case (.symbols(let symbols), .enumeration(let symbol)): return .string(symbols[symbol])
         case (.elements(let reader), .array(let elements)):
             return .array(
                 try elements.map { element throws(ConnectError) in
-                    try reader.value(element, &expansion)
+                    try reader.connectValue(element, &expansion)
                 })
         case (.elements(let reader), .map(let entries)):
             return .map(
                 try entries.map { entry throws(ConnectError) in
-                    MapEntry(entry.key, try reader.value(entry.value, &expansion))
+                    MapEntry(entry.key, try reader.connectValue(entry.value, &expansion))
                 }.mergingDuplicateKeys())
         case (.entries(let keys, let values), .array(let elements)):
             var entries: [MapEntry] = []
             for case .record(let pair) in elements {
                 entries.append(
                     MapEntry(
-                        key: try keys.value(pair[0], &expansion),
-                        value: try values.value(pair[1], &expansion)))
+                        key: try keys.connectValue(pair[0], &expansion),
+                        value: try values.connectValue(pair[1], &expansion)))
             }
             return .map(entries.mergingDuplicateKeys())
         case (.fields(let readers), .record(let values)):
@@ -55,17 +56,17 @@ struct AvroReader {
                 Struct(
                     schema,
                     values: try readers.indices.map { index throws(ConnectError) in
-                        try readers[index].value(values[index], &expansion)
+                        try readers[index].connectValue(values[index], &expansion)
                     }))
         default:
-            guard let scalar = Self.scalar(value, as: schema) else {
+            guard let scalar = Self.convertScalar(value, as: schema) else {
                 throw ConnectError(.data, "A value is out of range for the schema \(schema).")
             }
             return scalar
         }
     }
 
-    private static func scalar(_ value: AvroValue, as schema: Schema?) -> Value? {
+    private static func convertScalar(_ value: AvroValue, as schema: Schema?) -> Value? {
         switch value {
         case .null: return .null
         case .boolean(let flag): return .boolean(flag)
@@ -82,17 +83,20 @@ struct AvroReader {
     }
 
     /// Unwraps schemaless data from the record that has one optional field for each type.
-    static func schemaless(_ value: AvroValue) -> Value {
+    static func unwrapSchemaless(_ value: AvroValue) -> Value {
         guard case .record(let fields) = value else { return .null }
         for case .union(_, let inner) in fields where inner != .null {
-            guard case .array(let elements) = inner else { return scalar(inner, as: nil) ?? .null }
+            guard case .array(let elements) = inner else {
+                return convertScalar(inner, as: nil) ?? .null
+            }
             // The last field contains the entries of a map.
             guard case .union(_, .array) = fields.last else {
-                return .array(elements.map(schemaless))
+                return .array(elements.map(unwrapSchemaless))
             }
             var entries: [MapEntry] = []
             for case .record(let pair) in elements where pair.count == 2 {
-                entries.append(MapEntry(key: schemaless(pair[0]), value: schemaless(pair[1])))
+                entries.append(
+                    MapEntry(key: unwrapSchemaless(pair[0]), value: unwrapSchemaless(pair[1])))
             }
             return .map(entries.mergingDuplicateKeys())
         }
@@ -128,7 +132,7 @@ struct AvroReaderBuilder {
         {
             return try reader(for: branches[1 - null], isOptional: true, depth: depth)
         }
-        var (builder, shape) = try structure(of: type, depth: depth + 1)
+        var (builder, shape) = try schemaAndShape(of: type, depth: depth + 1)
         builder.isOptional = builder.isOptional || isOptional
         if options.writesMetadata {
             builder.doc = annotations["connect.doc"]?.string
@@ -152,7 +156,7 @@ struct AvroReaderBuilder {
         // A struct value refers to its own schema, so a struct cannot be the default of that schema.
         if let defaultValue, builder.kind != .struct {
             try expansion.visit(depth: depth, cost: defaultValue.weight / 16)
-            builder.defaultValue = try reader.value(defaultValue, &defaultExpansion)
+            builder.defaultValue = try reader.connectValue(defaultValue, &defaultExpansion)
             reader.schema = builder.build()
         }
         return reader
@@ -163,28 +167,29 @@ struct AvroReaderBuilder {
     {
         if let known = connectDefaults[id] { return known }
         let value = try mappingPayloadError { () throws(PayloadError) in
-            try defaultDecoder.value(json, as: id)
+            try defaultDecoder.connectValue(json, as: id)
         }
         connectDefaults[id] = value
         return value
     }
 
-    private mutating func structure(of type: AvroType, depth: Int) throws(ConnectError) -> (
+    private mutating func schemaAndShape(of type: AvroType, depth: Int) throws(ConnectError) -> (
         SchemaBuilder, AvroReader.Shape
     ) {
         switch type.kind {
         case .null:
-            throw ConnectError(.data, "Connect has no equivalent of a null type outside a union.")
+            throw ConnectError(
+                .data, "Connect has no equivalent of Avro's null type outside a union.")
         case .boolean: return (SchemaBuilder(.boolean), .scalar)
         case .float: return (SchemaBuilder(.float32), .scalar)
         case .double: return (SchemaBuilder(.float64), .scalar)
         case .string: return (SchemaBuilder(.string), .scalar)
-        case .int, .long: return (Self.integer(type), .scalar)
-        case .bytes, .fixed: return (Self.bytes(type), .scalar)
+        case .int, .long: return (Self.integerSchema(type), .scalar)
+        case .bytes, .fixed: return (Self.bytesSchema(type), .scalar)
         case .enumeration(let symbols):
             try expansion.visit(
                 depth: depth, cost: symbols.reduce(0) { $0 + 1 + $1.utf8.count / 128 })
-            return (enumeration(type, symbols: symbols), .symbols(symbols))
+            return (enumSchema(type, symbols: symbols), .symbols(symbols))
         case .map(let values):
             let values = try reader(for: values, depth: depth)
             return (SchemaBuilder(keys: .string, values: values.schema), .elements(values))
@@ -201,12 +206,13 @@ struct AvroReaderBuilder {
                 SchemaBuilder(keys: key.schema, values: value.schema),
                 .entries(key: key, value: value)
             )
-        case .record(let fields): return try record(type, fields: fields, depth: depth)
-        case .union(let branches): return try union(branches, depth: depth)
+        case .record(let fields):
+            return try recordSchemaAndShape(type, fields: fields, depth: depth)
+        case .union(let branches): return try unionSchemaAndShape(branches, depth: depth)
         }
     }
 
-    private static func integer(_ type: AvroType) -> SchemaBuilder {
+    private static func integerSchema(_ type: AvroType) -> SchemaBuilder {
         switch (type.logicalType, type.label, type.property("connect.type")?.string) {
         case (.date, _, _): SchemaBuilder(logical: .date)
         case (.time(.millis), _, _): SchemaBuilder(logical: .time)
@@ -218,7 +224,7 @@ struct AvroReaderBuilder {
         }
     }
 
-    private static func bytes(_ type: AvroType) -> SchemaBuilder {
+    private static func bytesSchema(_ type: AvroType) -> SchemaBuilder {
         var builder = SchemaBuilder(.bytes)
         // Connect also allows the scales that make the logical type invalid in Avro, such as a negative scale.
         if type.property("logicalType")?.string == "decimal" {
@@ -237,7 +243,7 @@ struct AvroReaderBuilder {
         return builder
     }
 
-    private func enumeration(_ type: AvroType, symbols: [String]) -> SchemaBuilder {
+    private func enumSchema(_ type: AvroType, symbols: [String]) -> SchemaBuilder {
         var builder = SchemaBuilder(.string)
         if options.writesMetadata, let name = type.name?.name {
             if let doc = type.doc { builder.setParameter(AvroOptions.enumDocPrefix + name, doc) }
@@ -261,7 +267,7 @@ struct AvroReaderBuilder {
         return fields
     }
 
-    private mutating func record(_ type: AvroType, fields: [AvroField], depth: Int)
+    private mutating func recordSchemaAndShape(_ type: AvroType, fields: [AvroField], depth: Int)
         throws(ConnectError) -> (SchemaBuilder, AvroReader.Shape)
     {
         var (builder, readers) = (SchemaBuilder(.struct), [AvroReader]())
@@ -280,9 +286,11 @@ struct AvroReaderBuilder {
         return (builder, .fields(readers))
     }
 
-    private mutating func union(_ branches: [AvroTypeID], depth: Int) throws(ConnectError) -> (
-        SchemaBuilder, AvroReader.Shape
-    ) {
+    private mutating func unionSchemaAndShape(_ branches: [AvroTypeID], depth: Int)
+        throws(ConnectError) -> (
+            SchemaBuilder, AvroReader.Shape
+        )
+    {
         var builder = SchemaBuilder(.struct, name: AvroOptions.union)
         var (positions, readers, names) = ([Int?](), [AvroReader](), Set<String>())
         for branch in branches {
@@ -295,7 +303,7 @@ struct AvroReaderBuilder {
             let name = options.isEnhanced ? type.label : type.label.unqualified
             guard names.insert(name).inserted else {
                 throw ConnectError(
-                    .data, "Several branches of a union have the name \(name).",
+                    .data, "Several branches of an Avro union have the name \(name).",
                     remedy: "Set enhanced.avro.schema.support=true.")
             }
             positions.append(readers.count)
@@ -307,7 +315,7 @@ struct AvroReaderBuilder {
 }
 
 extension AvroValue {
-    /// An estimate of the work to convert the value.
+    /// An estimate of the work to convert this Avro value, which counts towards the schema expansion limit.
     fileprivate var weight: Int {
         switch self {
         case .array(let values), .record(let values): values.reduce(1) { $0 + $1.weight }

@@ -3,7 +3,7 @@ internal import TextFormats
 
 /// The derivation of an Avro schema from a Connect schema.
 ///
-/// The writer emits the same attributes in the same order as Confluent's converter. Both determine the identity of a
+/// The writer emits the same attributes in the same order as Confluent's converter. The registry compares both to find a
 /// schema, so a connector that moves from a JVM worker keeps its schema IDs.
 struct AvroSchemaWriter {
     private typealias Members = [JSONValue.Member]
@@ -20,7 +20,7 @@ struct AvroSchemaWriter {
     static func text(for schema: Schema?, options: AvroOptions) throws(ConnectError) -> String {
         guard let schema else { return anything }
         var writer = AvroSchemaWriter(options: options)
-        return try writer.type(schema, namespace: nil).text()
+        return try writer.avroType(schema, namespace: nil).text()
     }
 
     /// The schema of schemaless data: a record in which at most one field has a value.
@@ -41,7 +41,7 @@ struct AvroSchemaWriter {
             + #""fields":[\#(fields.joined(separator: ","))]}"#
     }
 
-    private mutating func type(_ schema: Schema, namespace: String?) throws(ConnectError)
+    private mutating func avroType(_ schema: Schema, namespace: String?) throws(ConnectError)
         -> JSONValue
     {
         let null = JSONValue.string("null")
@@ -65,17 +65,17 @@ struct AvroSchemaWriter {
     {
         var members = Members()
         if let (keyword, name) = namedType(of: schema) {
-            if let reference = try reference(to: name, schema) { return reference }
-            let own = addHead(keyword, name: name, namespace: namespace, to: &members)
-            try addBody(of: schema, keyword: keyword, namespace: own, to: &members)
+            if let reference = try typeReference(to: name, schema) { return reference }
+            let own = addNamedTypeHeader(keyword, name: name, namespace: namespace, to: &members)
+            try addTypeDefinition(of: schema, keyword: keyword, namespace: own, to: &members)
         } else if let element = schema.valueSchema {
             let isMap = options.hasStringKeys(schema)
             members.add("type", text: isMap ? "map" : "array")
             members.add(
                 isMap ? "values" : "items",
                 isMap || schema.kind == .array
-                    ? try type(element, namespace: namespace)
-                    : try entry(of: schema, namespace: namespace))
+                    ? try avroType(element, namespace: namespace)
+                    : try mapEntryRecord(of: schema, namespace: namespace))
         } else {
             members.add("type", text: Self.primitives[schema.kind])
         }
@@ -99,7 +99,7 @@ struct AvroSchemaWriter {
         }
         let isFixed = schema.kind == .bytes && schema.parameter(AvroOptions.fixedSize) != nil
         guard schema.kind == .struct || isFixed else { return nil }
-        let name = name(of: schema, default: AvroOptions.unnamedRecord)
+        let name = avroTypeName(of: schema, default: AvroOptions.unnamedRecord)
         // All decimal schemas share one name, so only the first decimal schema can become a named fixed type.
         if schema.logicalType != nil, let other = definitions[name],
             other != Self.typeIdentity(of: schema)
@@ -109,7 +109,7 @@ struct AvroSchemaWriter {
         return (isFixed ? "fixed" : "record", name)
     }
 
-    private mutating func name(of schema: Schema, default base: String) -> String {
+    private mutating func avroTypeName(of schema: Schema, default base: String) -> String {
         if let name = schema.name {
             guard options.scrubsNames else { return name }
             return name.dropLast(name.unqualified.count) + name.unqualified.scrubbed
@@ -130,8 +130,8 @@ struct AvroSchemaWriter {
         }
     }
 
-    /// Returns a reference to a named type that is already defined. For a new type, records it and returns nil.
-    private mutating func reference(to name: String, _ schema: Schema) throws(ConnectError)
+    /// Returns a reference to a named type that is already defined. A new type is recorded, and the result is nil.
+    private mutating func typeReference(to name: String, _ schema: Schema) throws(ConnectError)
         -> JSONValue?
     {
         let typeIdentity = Self.typeIdentity(of: schema)
@@ -140,13 +140,13 @@ struct AvroSchemaWriter {
             throw ConnectError(
                 .data,
                 "The record has two different schemas with the name \(name), which Avro does not allow.",
-                remedy: "Rename one of them.")
+                remedy: "Rename one of the two schemas, for example with SetSchemaMetadata.")
         }
         return .string(name)
     }
 
     /// Adds the members `type`, `name` and `namespace` of a named type, and returns the type's namespace.
-    private func addHead(
+    private func addNamedTypeHeader(
         _ keyword: String, name: String, namespace: String?, to members: inout Members
     ) -> String? {
         let own = name.contains(".") ? String(name.dropLast(name.unqualified.count + 1)) : nil
@@ -156,7 +156,7 @@ struct AvroSchemaWriter {
         return own
     }
 
-    private mutating func addBody(
+    private mutating func addTypeDefinition(
         of schema: Schema, keyword: String, namespace: String?, to members: inout Members
     ) throws(ConnectError) {
         if keyword == "fixed" {
@@ -177,36 +177,36 @@ struct AvroSchemaWriter {
             }
             for own in schema.fields {
                 let doc = parameters[AvroOptions.fieldDocPrefix + own.name]
-                fields.append(try field(own.name, own.schema, doc: doc, namespace: namespace))
+                fields.append(try avroField(own.name, own.schema, doc: doc, namespace: namespace))
             }
             members.add("fields", .array(fields))
         }
     }
 
-    private mutating func field(
+    private mutating func avroField(
         _ name: String, _ schema: Schema, doc: String? = nil, namespace: String?
     ) throws(ConnectError) -> JSONValue {
         var members = Members()
         members.add("name", text: options.scrubsNames ? name.scrubbed : name)
-        members.add("type", try type(schema, namespace: namespace))
+        members.add("type", try avroType(schema, namespace: namespace))
         members.add("doc", text: doc)
         if schema.isOptional || !schema.defaultValue.isNull {
-            members.add("default", json(schema.defaultValue, schema))
+            members.add("default", defaultValueJSON(schema.defaultValue, schema))
         }
         return .object(members)
     }
 
     /// Returns the record for the entries of a map whose keys are not strings.
-    private mutating func entry(of map: Schema, namespace: String?) throws(ConnectError)
+    private mutating func mapEntryRecord(of map: Schema, namespace: String?) throws(ConnectError)
         -> JSONValue
     {
-        let name = name(of: map, default: AvroOptions.mapEntry)
-        if let reference = try reference(to: name, map) { return reference }
+        let name = avroTypeName(of: map, default: AvroOptions.mapEntry)
+        if let reference = try typeReference(to: name, map) { return reference }
         var members = Members()
-        let own = addHead("record", name: name, namespace: namespace, to: &members)
+        let own = addNamedTypeHeader("record", name: name, namespace: namespace, to: &members)
         var fields: [JSONValue] = []
         for case (let name, let schema?) in [("key", map.keySchema), ("value", map.valueSchema)] {
-            fields.append(try field(name, schema, namespace: own))
+            fields.append(try avroField(name, schema, namespace: own))
         }
         members.add("fields", .array(fields))
         if name != AvroOptions.mapEntry { members.add("connect.internal.type", text: "MapEntry") }
@@ -227,7 +227,7 @@ struct AvroSchemaWriter {
             members.add(
                 parameters: schema.parameters.filter { $0.name != AvroOptions.fieldDefault })
             if !schema.defaultValue.isNull, schema.parameter(AvroOptions.fieldDefault) == nil {
-                members.add("connect.default", json(schema.defaultValue, schema))
+                members.add("connect.default", defaultValueJSON(schema.defaultValue, schema))
             }
             members.add("connect.name", text: schema.name)
             if schema.kind == .int8 || schema.kind == .int16 {
@@ -249,7 +249,7 @@ struct AvroSchemaWriter {
     }
 
     /// Returns a value in Avro's notation for defaults.
-    private func json(_ value: Value, _ schema: Schema?) -> JSONValue {
+    private func defaultValueJSON(_ value: Value, _ schema: Schema?) -> JSONValue {
         switch value {
         case .null: return .null
         case .boolean(let flag): return .bool(flag)
@@ -261,33 +261,39 @@ struct AvroSchemaWriter {
             return .string(String(String.UnicodeScalarView(bytes.map { Unicode.Scalar($0) })))
         case .decimal(let number):
             let size = schema?.parameter(AvroOptions.fixedSize).flatMap { Int32($0) }
-            return json(
+            return defaultValueJSON(
                 .bytes(
                     number.unscaledBytes(paddedTo: min(Int(size ?? 0), BigDecimal.paddedBytesMax))),
                 schema)
-        case .array(let elements): return .array(elements.map { json($0, schema?.valueSchema) })
+        case .array(let elements):
+            return .array(elements.map { defaultValueJSON($0, schema?.valueSchema) })
         case .map(let entries) where schema.map(options.hasStringKeys) == true:
             return .object(
                 entries.map {
-                    .init(name: $0.key.string ?? "", value: json($0.value, schema?.valueSchema))
+                    .init(
+                        name: $0.key.string ?? "",
+                        value: defaultValueJSON($0.value, schema?.valueSchema))
                 })
         case .map(let entries):
             return .array(
                 entries.map {
                     .object([
-                        .init(name: "key", value: json($0.key, schema?.keySchema)),
-                        .init(name: "value", value: json($0.value, schema?.valueSchema)),
+                        .init(name: "key", value: defaultValueJSON($0.key, schema?.keySchema)),
+                        .init(
+                            name: "value", value: defaultValueJSON($0.value, schema?.valueSchema)),
                     ])
                 })
         case .struct(let contents) where contents.schema.name == AvroOptions.union:
-            return contents.selectedField.map { json(contents.values[$0.index], $0.schema) }
+            return contents.selectedField.map {
+                defaultValueJSON(contents.values[$0.index], $0.schema)
+            }
                 ?? .null
         case .struct(let contents):
             return .object(
                 contents.schema.fields.map {
                     .init(
                         name: options.scrubsNames ? $0.name.scrubbed : $0.name,
-                        value: json(contents.valueOrDefault($0), $0.schema))
+                        value: defaultValueJSON(contents.valueOrDefault($0), $0.schema))
                 })
         }
     }

@@ -14,28 +14,28 @@ struct AvroValueWriter {
         (self.schema, self.options) = (schema, options)
     }
 
-    func value(_ value: Value, _ source: Schema?, as id: AvroTypeID) throws(ConnectError)
+    func avroValue(_ value: Value, _ source: Schema?, as id: AvroTypeID) throws(ConnectError)
         -> AvroValue
     {
         switch (schema.kind(of: id), value) {
         case (.union, .struct(let union)) where union.schema.name == AvroOptions.union:
             let field = union.selectedField
-            return try self.value(
+            return try self.avroValue(
                 field.map { union.values[$0.index] } ?? .null, field?.schema, as: id)
         case (.union(let branches), _):
-            guard let branch = branch(for: value, source, among: branches) else {
+            guard let branch = unionBranchIndex(for: value, source, among: branches) else {
                 throw ConnectError(value, isNot: "any branch of the union")
             }
-            return .union(branch, try self.value(value, source, as: branches[branch]))
+            return .union(branch, try self.avroValue(value, source, as: branches[branch]))
         case (.record(let fields), _)
         where source == nil && schema[id].label == AvroOptions.anything:
-            return try anything(value, fields: fields)
+            return try wrapSchemaless(value, fields: fields)
         case (.record(let fields), .struct(let contents)):
-            return try record(contents, fields: fields)
+            return try avroRecord(contents, fields: fields)
         case (.array(let items), .array(let elements)):
             return .array(
                 try elements.map { element throws(ConnectError) in
-                    try self.value(element, source?.valueSchema, as: items)
+                    try self.avroValue(element, source?.valueSchema, as: items)
                 })
         case (.array(let items), .map(let entries)):
             guard case .record(let fields) = schema.kind(of: items), fields.count == 2 else {
@@ -44,8 +44,8 @@ struct AvroValueWriter {
             return .array(
                 try entries.map { entry throws(ConnectError) in
                     .record([
-                        try self.value(entry.key, source?.keySchema, as: fields[0].type),
-                        try self.value(entry.value, source?.valueSchema, as: fields[1].type),
+                        try self.avroValue(entry.key, source?.keySchema, as: fields[0].type),
+                        try self.avroValue(entry.value, source?.valueSchema, as: fields[1].type),
                     ])
                 })
         case (.map(let values), .map(let entries)):
@@ -56,14 +56,16 @@ struct AvroValueWriter {
                     }
                     return AvroValue.Entry(
                         key: key,
-                        value: try self.value(entry.value, source?.valueSchema, as: values))
+                        value: try self.avroValue(entry.value, source?.valueSchema, as: values))
                 })
-        default: if let scalar = scalar(value, as: id) { return scalar }
+        default: if let scalar = avroScalar(value, as: id) { return scalar }
         }
         throw ConnectError(value, isNot: "the Avro type \(schema[id].label)")
     }
 
-    private func record(_ contents: Struct, fields: [AvroField]) throws(ConnectError) -> AvroValue {
+    private func avroRecord(_ contents: Struct, fields: [AvroField]) throws(ConnectError)
+        -> AvroValue
+    {
         let own = contents.schema.fields
         var values: [AvroValue] = []
         values.reserveCapacity(fields.count)
@@ -76,11 +78,11 @@ struct AvroValueWriter {
             do throws(ConnectError) {
                 if let source {
                     let given = contents.value(of: source, keepsNull: options.keepsNull)
-                    values.append(try value(given, source.schema, as: field.type))
+                    values.append(try avroValue(given, source.schema, as: field.type))
                 } else if let defaultValue = field.defaultValue {
                     values.append(defaultValue)
                 } else {
-                    values.append(try value(.null, nil, as: field.type))
+                    values.append(try avroValue(.null, nil, as: field.type))
                 }
             } catch {
                 throw error.inField(field.name)
@@ -96,7 +98,9 @@ struct AvroValueWriter {
     }
 
     /// Wraps a schemaless value in the record that has one optional field for each type.
-    private func anything(_ value: Value, fields: [AvroField]) throws(ConnectError) -> AvroValue {
+    private func wrapSchemaless(_ value: Value, fields: [AvroField]) throws(ConnectError)
+        -> AvroValue
+    {
         let names: [Schema.Kind: String] = [
             .int8: "int", .int16: "int", .int32: "int", .int64: "long", .float32: "float",
             .float64: "double",
@@ -113,11 +117,11 @@ struct AvroValueWriter {
         inner.anythingDepth += 1
         return .record(
             try fields.map { field throws(ConnectError) in
-                try inner.value(field.name == name ? value : .null, nil, as: field.type)
+                try inner.avroValue(field.name == name ? value : .null, nil, as: field.type)
             })
     }
 
-    private func scalar(_ value: Value, as id: AvroTypeID) -> AvroValue? {
+    private func avroScalar(_ value: Value, as id: AvroTypeID) -> AvroValue? {
         switch (schema.kind(of: id), value) {
         case (.null, .null): .null
         case (.boolean, .boolean(let flag)): .boolean(flag)
@@ -130,15 +134,15 @@ struct AvroValueWriter {
             schema[id].position(of: symbol).map { .enumeration($0) }
         case (.bytes, .bytes(let bytes)): .bytes(bytes)
         case (.fixed(let size), .bytes(let bytes)) where bytes.count == size: .bytes(bytes)
-        case (.bytes, .decimal(let number)): decimal(number, as: id, size: 0)
-        case (.fixed(let size), .decimal(let number)): decimal(number, as: id, size: size)
+        case (.bytes, .decimal(let number)): avroDecimal(number, as: id, size: 0)
+        case (.fixed(let size), .decimal(let number)): avroDecimal(number, as: id, size: size)
         default: nil
         }
     }
 
     /// Encodes a decimal. Returns nil if the Avro type's scale would require rounding, or if a fixed type is larger
     /// than `BigDecimal.paddedBytesMax`.
-    private func decimal(_ number: BigDecimal, as id: AvroTypeID, size: Int) -> AvroValue? {
+    private func avroDecimal(_ number: BigDecimal, as id: AvroTypeID, size: Int) -> AvroValue? {
         guard size <= BigDecimal.paddedBytesMax else { return nil }
         var scale = number.scale
         if case .decimal(_, let declared) = schema[id].logicalType { scale = Int32(declared) }
@@ -146,7 +150,9 @@ struct AvroValueWriter {
     }
 
     /// Returns the union branch named like the value's schema, or else the first branch of the most similar type.
-    private func branch(for value: Value, _ source: Schema?, among branches: [AvroTypeID]) -> Int? {
+    private func unionBranchIndex(for value: Value, _ source: Schema?, among branches: [AvroTypeID])
+        -> Int?
+    {
         if branches.count == 2,
             let null = branches.firstIndex(where: { schema.kind(of: $0).keyword == "null" })
         {

@@ -47,7 +47,7 @@ struct JSONSchemaFormat: RegistryFormat {
 
     func schemaText(for schema: Schema?) throws(ConnectError) -> String {
         guard let schema else { return "{}" }
-        return try writer.document(for: schema).text()
+        return try writer.jsonSchema(for: schema).text()
     }
 
     func payload(for data: SchemaAndValue, writer selected: WriterSchema) throws(ConnectError)
@@ -56,7 +56,7 @@ struct JSONSchemaFormat: RegistryFormat {
         guard case .json(let schema) = selected.schema else {
             throw ConnectError(expected: .json, found: selected.schema)
         }
-        let json = try writer.json(data.value, data.schema)
+        let json = try writer.jsonValue(data.value, data.schema)
         if validates {
             try mappingPayloadError { () throws(PayloadError) in try schema.validate(json) }
         }
@@ -97,6 +97,7 @@ struct JSONSchemaFormat: RegistryFormat {
             return try schemaless.decode(Array(payload), topic: "")
         }
         var expansion = ValueExpansion(payloadSize: payload.count)
-        return SchemaAndValue(reader.values.schema, try reader.values.value(json, &expansion))
+        return SchemaAndValue(
+            reader.values.schema, try reader.values.connectValue(json, &expansion))
     }
 }

@@ -19,7 +19,9 @@ struct JSONSchemaReader {
     var schema: Schema
     let shape: Shape
 
-    func value(_ json: JSONValue, _ expansion: inout ValueExpansion) throws(ConnectError) -> Value {
+    func connectValue(_ json: JSONValue, _ expansion: inout ValueExpansion) throws(ConnectError)
+        -> Value
+    {
         switch (shape, json) {
         case (_, .null):
             guard schema.isOptional || !schema.defaultValue.isNull else {
@@ -34,7 +36,7 @@ struct JSONSchemaReader {
         case (.elements(let reader), .array(let elements)) where schema.kind == .array,
             (.entries(let reader), .array(let elements)):
             var values: [Value] = []
-            for element in elements { values.append(try reader.value(element, &expansion)) }
+            for element in elements { values.append(try reader.connectValue(element, &expansion)) }
             guard schema.kind == .map else { return .array(values) }
             return .map(
                 values.compactMap(\.struct).map {
@@ -43,33 +45,34 @@ struct JSONSchemaReader {
         case (.elements(let reader), .object(let members)) where schema.kind == .map:
             var entries: [MapEntry] = []
             for member in members {
-                entries.append(MapEntry(member.name, try reader.value(member.value, &expansion)))
+                entries.append(
+                    MapEntry(member.name, try reader.connectValue(member.value, &expansion)))
             }
             return .map(entries.mergingDuplicateKeys())
         case (.properties(let readers), .object(let members)):
-            return try properties(members, readers, &expansion)
+            return try convertProperties(members, readers, &expansion)
         case (.union(let readers), _):
             // Scoring examines the value's text or member names once per branch, and that work counts towards the
             // limit.
             let names = json.members?.reduce(0) { $0 + 1 + $1.name.utf8.count / 64 } ?? 0
             let length = (json.string ?? json.number?.text)?.utf8.count ?? 0
             try expansion.add(readers.count * (1 + names + length / 64))
-            let scores = readers.map { $0.score(json) }
+            let scores = readers.map { $0.unionBranchScore(json) }
             guard let best = scores.max(), best > 0, let branch = scores.firstIndex(of: best) else {
                 break
             }
             var union = Struct(schema)
-            union.values[branch] = try readers[branch].value(json, &expansion)
+            union.values[branch] = try readers[branch].connectValue(json, &expansion)
             return .struct(union)
         case (_, .number(let number)) where decimalScale != nil:
             guard let scale = decimalScale, let decimal = BigDecimal(number.text) else { break }
             return try expansion.rescaled(decimal, to: scale)
-        default: if let value = scalar(json) { return value }
+        default: if let value = convertScalar(json) { return value }
         }
         throw ConnectError(.data, "The JSON value does not match the schema \(schema).")
     }
 
-    private func properties(
+    private func convertProperties(
         _ members: [JSONValue.Member], _ readers: [JSONSchemaReader],
         _ expansion: inout ValueExpansion
     ) throws(ConnectError) -> Value {
@@ -80,7 +83,7 @@ struct JSONSchemaReader {
         }
         var values: [Value] = []
         for (index, reader) in readers.enumerated() {
-            do { values.append(try reader.value(given[index], &expansion)) } catch {
+            do { values.append(try reader.connectValue(given[index], &expansion)) } catch {
                 throw error.inField(schema.fields[index].name)
             }
         }
@@ -88,7 +91,7 @@ struct JSONSchemaReader {
     }
 
     /// Returns how well an instance fits this branch of a union. Zero means that it does not fit.
-    private func score(_ json: JSONValue) -> Int {
+    private func unionBranchScore(_ json: JSONValue) -> Int {
         switch (shape, json) {
         case (.properties, .object(let members)): 2 + members.count { schema.field($0.name) != nil }
         case (.elements, .object): schema.kind == .map ? 2 : 0
@@ -96,7 +99,7 @@ struct JSONSchemaReader {
         case (.entries, .array): 2
         case (.text, _), (.union, _): 1
         case (_, .number) where decimalScale != nil: 2
-        default: scalar(json) == nil ? 0 : 2
+        default: convertScalar(json) == nil ? 0 : 2
         }
     }
 
@@ -104,7 +107,7 @@ struct JSONSchemaReader {
         if case .decimal(let scale) = schema.logicalType { scale } else { nil }
     }
 
-    private func scalar(_ json: JSONValue) -> Value? {
+    private func convertScalar(_ json: JSONValue) -> Value? {
         switch (schema.kind, json) {
         case (.boolean, .bool(let flag)): return .boolean(flag)
         case (.string, .string(let text)): return .string(text)

@@ -11,7 +11,7 @@ struct JSONSchemaReaderBuilder {
         let json: JSONValue
         let document: JSONValue
 
-        func child(_ json: JSONValue) -> Node { Node(json: json, document: document) }
+        func childNode(_ json: JSONValue) -> Node { Node(json: json, document: document) }
     }
 
     private typealias Structure = (builder: SchemaBuilder, shape: JSONSchemaReader.Shape)
@@ -36,8 +36,8 @@ struct JSONSchemaReaderBuilder {
     mutating func reader(for node: Node, isOptional: Bool = false, depth: Int = 0)
         throws(ConnectError) -> JSONSchemaReader
     {
-        let node = try resolve(node, depth: depth)
-        var (branches, isOptional) = (Self.branches(of: node.json), isOptional)
+        let node = try resolveReferences(node, depth: depth)
+        var (branches, isOptional) = (Self.unionBranches(of: node.json), isOptional)
         let weights = ["connect.parameters", "default", "enum", "const", "title"].map {
             node.json[$0]?.weight ?? 0
         }
@@ -48,12 +48,12 @@ struct JSONSchemaReaderBuilder {
         }
         if branches.count == 1 {
             return try reader(
-                for: node.child(branches[0]), isOptional: isOptional, depth: depth + 1)
+                for: node.childNode(branches[0]), isOptional: isOptional, depth: depth + 1)
         }
         var (builder, shape) =
             branches.isEmpty
-            ? try structure(of: node, depth: depth + 1)
-            : try union(branches.map(node.child), depth: depth + 1)
+            ? try schemaAndShape(of: node, depth: depth + 1)
+            : try unionSchemaAndShape(branches.map(node.child), depth: depth + 1)
         builder.isOptional = builder.isOptional || isOptional
         builder.name = builder.name ?? node.json["title"]?.string
         builder.doc = node.json["description"]?.string
@@ -72,7 +72,7 @@ struct JSONSchemaReaderBuilder {
     }
 
     /// Returns the alternatives of a `oneOf`, an `anyOf` or a list of types.
-    private static func branches(of json: JSONValue) -> [JSONValue] {
+    private static func unionBranches(of json: JSONValue) -> [JSONValue] {
         if let types = json["type"]?.array {
             let others = (json.members ?? []).filter { $0.name != "type" }
             return types.prefix(7).map { .object(others + [.init(name: "type", value: $0)]) }
@@ -83,12 +83,12 @@ struct JSONSchemaReaderBuilder {
     }
 
     /// Follows `$ref` within a document and into the referenced documents. This method never fetches a URL.
-    private mutating func resolve(_ node: Node, depth: Int) throws(ConnectError) -> Node {
+    private mutating func resolveReferences(_ node: Node, depth: Int) throws(ConnectError) -> Node {
         try expansion.visit(depth: depth, cost: 1 + (node.json.members?.count ?? 0) / 16)
         if let parts = node.json["allOf"]?.array, parts.count == 1, node.json["type"] == nil,
             node.json["properties"] == nil
         {
-            return try resolve(node.child(parts[0]), depth: depth + 1)
+            return try resolveReferences(node.childNode(parts[0]), depth: depth + 1)
         }
         guard let reference = node.json["$ref"]?.string else { return node }
         try expansion.visit(depth: depth, cost: reference.utf8.count / 256)
@@ -97,7 +97,8 @@ struct JSONSchemaReaderBuilder {
             name.isEmpty ? node.document : documents[name] ?? documentsByFileName[name.fileName]
         let pointer = PercentEncoding.decode(reference.dropFirst(name.count + 1).utf8) ?? ""
         guard normalization.charge(pointer) else {
-            throw ConnectError(.data, "The references of the schema have too many combining marks.")
+            throw ConnectError(
+                .data, "The $ref values of the JSON Schema have too many Unicode combining marks.")
         }
         var target = document
         for token in pointer.split(separator: "/") {
@@ -114,12 +115,15 @@ struct JSONSchemaReaderBuilder {
         }
         guard let document, let target else {
             throw ConnectError(
-                .data, "The converter cannot resolve the reference \(reference.prefix(200)).")
+                .data,
+                "The converter cannot resolve the JSON Schema reference \(reference.prefix(200)).")
         }
-        return try resolve(Node(json: target, document: document), depth: depth + 1)
+        return try resolveReferences(Node(json: target, document: document), depth: depth + 1)
     }
 
-    private mutating func union(_ branches: [Node], depth: Int) throws(ConnectError) -> Structure {
+    private mutating func unionSchemaAndShape(_ branches: [Node], depth: Int) throws(ConnectError)
+        -> Structure
+    {
         var (builder, readers) = (
             SchemaBuilder(.struct, name: JSONSchemaWriter.union), [JSONSchemaReader]()
         )
@@ -130,7 +134,9 @@ struct JSONSchemaReaderBuilder {
         return (builder, .union(readers))
     }
 
-    private mutating func structure(of node: Node, depth: Int) throws(ConnectError) -> Structure {
+    private mutating func schemaAndShape(of node: Node, depth: Int) throws(ConnectError)
+        -> Structure
+    {
         let json = node.json
         let declared = json["connect.type"]?.string.flatMap(Schema.Kind.init)
         let symbols = json["enum"]?.array ?? json["const"].map { [$0] } ?? []
@@ -156,7 +162,7 @@ struct JSONSchemaReaderBuilder {
                     })
             return (builder, .scalar)
         case "array":
-            let items = try reader(for: node.child(json["items"] ?? .bool(true)), depth: depth)
+            let items = try reader(for: node.childNode(json["items"] ?? .bool(true)), depth: depth)
             guard declared == .map, let key = items.schema.field("key"),
                 let value = items.schema.field("value")
             else {
@@ -164,18 +170,20 @@ struct JSONSchemaReaderBuilder {
             }
             return (SchemaBuilder(keys: key.schema, values: value.schema), .entries(items))
         case _ where json["properties"] != nil || json["allOf"] != nil:
-            return try object(node, depth: depth)
+            return try objectSchemaAndShape(node, depth: depth)
         case "object" where json["additionalProperties"]?.members != nil:
             let values = try reader(
-                for: node.child(json["additionalProperties"] ?? .null), depth: depth)
+                for: node.childNode(json["additionalProperties"] ?? .null), depth: depth)
             return (SchemaBuilder(keys: .string, values: values.schema), .elements(values))
         default: return (SchemaBuilder(.string, isOptional: true), .text)
         }
     }
 
-    private mutating func object(_ node: Node, depth: Int) throws(ConnectError) -> Structure {
+    private mutating func objectSchemaAndShape(_ node: Node, depth: Int) throws(ConnectError)
+        -> Structure
+    {
         var (properties, required): ([(name: String, node: Node)], Set<String>) = ([], [])
-        try collect(node, properties: &properties, required: &required, depth: depth)
+        try collectProperties(node, properties: &properties, required: &required, depth: depth)
         guard !properties.isEmpty || node.json["properties"] != nil else {
             return (SchemaBuilder(.string, isOptional: true), .text)
         }
@@ -196,13 +204,14 @@ struct JSONSchemaReaderBuilder {
     }
 
     /// Adds the properties of an object schema and of the parts of its `allOf`.
-    private mutating func collect(
+    private mutating func collectProperties(
         _ node: Node, properties: inout [(name: String, node: Node)], required: inout Set<String>,
         depth: Int
     ) throws(ConnectError) {
         for part in node.json["allOf"]?.array ?? [] {
-            try collect(
-                try resolve(node.child(part), depth: depth + 1), properties: &properties,
+            try collectProperties(
+                try resolveReferences(node.childNode(part), depth: depth + 1),
+                properties: &properties,
                 required: &required, depth: depth + 1)
         }
         let (own, names) = (
@@ -213,7 +222,7 @@ struct JSONSchemaReaderBuilder {
         }
         try expansion.visit(
             depth: depth, cost: (propertyCost + names.reduce(0) { $0 + $1.weight }) / 4)
-        properties += own.map { ($0.name, node.child($0.value)) }
+        properties += own.map { ($0.name, node.childNode($0.value)) }
         required.formUnion(names.compactMap(\.string))
     }
 }

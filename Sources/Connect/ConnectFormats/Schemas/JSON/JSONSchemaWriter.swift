@@ -17,17 +17,17 @@ struct JSONSchemaWriter {
     // MARK: Schemas
 
     /// Returns the JSON Schema for a Connect schema. `index` records a field's position, as JSON objects are unordered.
-    func document(for schema: Schema, index: Int? = nil) throws(ConnectError) -> JSONValue {
+    func jsonSchema(for schema: Schema, index: Int? = nil) throws(ConnectError) -> JSONValue {
         var members: [JSONValue.Member] = []
         var branches: [JSONValue] = []
         if schema.kind == .struct, schema.name == Self.union {
             branches = try schema.fields.map { field throws(ConnectError) in
-                .object(try keywords(of: field.schema))
+                .object(try schemaKeywords(of: field.schema))
             }
         } else if schema.isOptional {
-            branches = [.object(try keywords(of: schema))]
+            branches = [.object(try schemaKeywords(of: schema))]
         } else {
-            members = try keywords(of: schema)
+            members = try schemaKeywords(of: schema)
         }
         members.add("connect.index", integer: index)
         if schema.isOptional {
@@ -38,14 +38,14 @@ struct JSONSchemaWriter {
     }
 
     /// Returns the keywords for the values of `schema` other than null.
-    private func keywords(of schema: Schema) throws(ConnectError) -> [JSONValue.Member] {
+    private func schemaKeywords(of schema: Schema) throws(ConnectError) -> [JSONValue.Member] {
         var members: [JSONValue.Member] = []
-        let type = type(of: schema)
+        let type = jsonTypeName(of: schema)
         members.add("type", text: type)
         members.add("title", text: schema.name)
         members.add("description", text: schema.doc)
         if !schema.defaultValue.isNull {
-            members.add("default", try json(schema.defaultValue, schema))
+            members.add("default", try jsonValue(schema.defaultValue, schema))
         }
         members.add("connect.version", integer: schema.version)
         if ![.boolean, .string, .array, .struct].contains(schema.kind) {
@@ -53,16 +53,16 @@ struct JSONSchemaWriter {
         }
         members.add(parameters: schema.parameters)
         if schema.kind == .struct {
-            members += try properties(schema.fields.map { ($0.name, $0.schema) })
+            members += try propertySchemas(schema.fields.map { ($0.name, $0.schema) })
         } else if let key = schema.keySchema, let value = schema.valueSchema, type == "array" {
             members.add(
                 "items",
                 .object(
                     [.init(name: "type", value: .string("object"))]
-                        + (try properties([("key", key), ("value", value)]))))
+                        + (try propertySchemas([("key", key), ("value", value)]))))
         } else if let element = schema.valueSchema {
             members.add(
-                type == "array" ? "items" : "additionalProperties", try document(for: element))
+                type == "array" ? "items" : "additionalProperties", try jsonSchema(for: element))
         } else if schema.kind == .string, schema.parameter(Self.enumeration) != nil {
             members.add(
                 "enum",
@@ -74,19 +74,19 @@ struct JSONSchemaWriter {
         return members
     }
 
-    private func properties(_ fields: [(name: String, schema: Schema)]) throws(ConnectError)
+    private func propertySchemas(_ fields: [(name: String, schema: Schema)]) throws(ConnectError)
         -> [JSONValue.Member]
     {
         var (members, properties): ([JSONValue.Member], [JSONValue.Member]) = ([], [])
         for (index, field) in fields.enumerated() {
-            properties.add(field.name, try document(for: field.schema, index: index))
+            properties.add(field.name, try jsonSchema(for: field.schema, index: index))
         }
         if !allowsAdditionalProperties { members.add("additionalProperties", .bool(false)) }
         members.add("properties", .object(properties))
         return members
     }
 
-    private func type(of schema: Schema) -> String {
+    private func jsonTypeName(of schema: Schema) -> String {
         switch schema.kind {
         case .int8, .int16, .int32, .int64: "integer"
         case .float32, .float64: "number"
@@ -103,7 +103,7 @@ struct JSONSchemaWriter {
 
     // MARK: Values
 
-    func json(_ value: Value, _ schema: Schema?) throws(ConnectError) -> JSONValue {
+    func jsonValue(_ value: Value, _ schema: Schema?) throws(ConnectError) -> JSONValue {
         switch value {
         case .null: return .null
         case .boolean(let flag): return .bool(flag)
@@ -124,29 +124,32 @@ struct JSONSchemaWriter {
         case .array(let elements):
             return .array(
                 try elements.map { element throws(ConnectError) in
-                    try json(element, schema?.valueSchema)
+                    try jsonValue(element, schema?.valueSchema)
                 })
-        case .map(let entries): return try json(entries, schema)
+        case .map(let entries): return try jsonValue(entries, schema)
         case .struct(let contents) where contents.schema.name == Self.union:
             guard let field = contents.selectedField else { return .null }
-            return try json(contents.values[field.index], field.schema)
+            return try jsonValue(contents.values[field.index], field.schema)
         case .struct(let contents):
             return .object(
                 try contents.schema.fields.map { field throws(ConnectError) in
                     .init(
                         name: field.name,
-                        value: try json(
+                        value: try jsonValue(
                             contents.value(of: field, keepsNull: keepsNull), field.schema))
                 })
         }
     }
 
-    private func json(_ entries: [MapEntry], _ schema: Schema?) throws(ConnectError) -> JSONValue {
+    private func jsonValue(_ entries: [MapEntry], _ schema: Schema?) throws(ConnectError)
+        -> JSONValue
+    {
         var (members, pairs): ([JSONValue.Member], [JSONValue]) = ([], [])
         let isObject =
-            schema.map { type(of: $0) == "object" } ?? entries.allSatisfy { $0.key.string != nil }
+            schema.map { jsonTypeName(of: $0) == "object" }
+            ?? entries.allSatisfy { $0.key.string != nil }
         for entry in entries {
-            let value = try json(entry.value, schema?.valueSchema)
+            let value = try jsonValue(entry.value, schema?.valueSchema)
             if isObject {
                 guard let name = entry.key.string else {
                     throw ConnectError(entry.key, isNot: "the key of an object")
@@ -155,7 +158,7 @@ struct JSONSchemaWriter {
             } else {
                 pairs.append(
                     .object([
-                        .init(name: "key", value: try json(entry.key, schema?.keySchema)),
+                        .init(name: "key", value: try jsonValue(entry.key, schema?.keySchema)),
                         .init(name: "value", value: value),
                     ]))
             }

@@ -7,7 +7,7 @@ struct ProtobufFormat: RegistryFormat {
     /// A .proto file, with the readers of the message types that records have used so far.
     final class Reader {
         let file: ProtobufSchema
-        /// The builder is shared, so that its limits apply to all messages together.
+        /// All message types share one builder, so that the schema expansion limits apply to their total.
         var builder: ProtobufReaderBuilder
         var messages: [String: Result<ProtobufReader, ConnectError>] = [:]
 
@@ -47,9 +47,10 @@ struct ProtobufFormat: RegistryFormat {
         let name = data.schema?.name?.unqualified
         guard let message = file.messages.first(where: { $0.name == name }) ?? file.messages.first
         else {
-            throw ConnectError(.data, "The schema \(writer.id) declares no message.")
+            throw ConnectError(
+                .data, "The Protobuf schema with the ID \(writer.id) declares no message type.")
         }
-        let fields = try ProtobufValueWriter(types: file.types, options: options).fields(
+        let fields = try ProtobufValueWriter(types: file.types, options: options).messageFields(
             data.value, as: message)
         return try mappingPayloadError { () throws(PayloadError) in
             try file.encode(fields, as: message)
@@ -77,6 +78,6 @@ struct ProtobufFormat: RegistryFormat {
         reader.messages[message.fullName] = result
         let values = try result.get()
         var expansion = ValueExpansion(payloadSize: payload.count)
-        return SchemaAndValue(values.schema, try values.value(.message(fields), &expansion))
+        return SchemaAndValue(values.schema, try values.connectValue(.message(fields), &expansion))
     }
 }

@@ -27,22 +27,25 @@ struct ProtobufReader {
     let schema: Schema
     let shape: Shape
 
-    func value(_ value: ProtobufValue, _ expansion: inout ValueExpansion) throws(ConnectError)
+    func connectValue(_ value: ProtobufValue, _ expansion: inout ValueExpansion)
+        throws(ConnectError)
         -> Value
     {
         var converted: Value?
         switch shape {
-        case .scalar: converted = scalar(value)
-        case .wrapper(let kind): converted = scalar(value.fields[1] ?? .zero(of: kind))
-        case .logical: converted = try logical(value.fields, &expansion)
+        case .scalar: converted = convertScalar(value)
+        case .wrapper(let kind): converted = convertScalar(value.fields[1] ?? .zero(of: kind))
+        case .logical: converted = try convertLogicalType(value.fields, &expansion)
         case .enumeration(let type):
             // An unknown enum constant receives the same name as in Java's Protobuf library.
-            let number = Int32(clamping: Self.integer(value))
+            let number = Int32(clamping: Self.integerValue(value))
             converted = .string(
                 type.name(of: number) ?? "UNKNOWN_ENUM_VALUE_\(type.name)_\(number)")
         case .elements(let reader), .entries(let reader):
             var elements: [Value] = []
-            for element in value.elements { elements.append(try reader.value(element, &expansion)) }
+            for element in value.elements {
+                elements.append(try reader.connectValue(element, &expansion))
+            }
             guard schema.kind == .map else { return .array(elements) }
             return .map(
                 elements.compactMap(\.struct).map {
@@ -52,7 +55,7 @@ struct ProtobufReader {
             try expansion.add(members.count)
             var values: [Value] = []
             for member in members {
-                values.append(try Self.value(of: member, in: value.fields, &expansion))
+                values.append(try Self.connectValue(of: member, in: value.fields, &expansion))
             }
             converted = .struct(Struct(schema, values: values))
         }
@@ -62,25 +65,27 @@ struct ProtobufReader {
         return converted
     }
 
-    private static func value(
+    private static func connectValue(
         of member: Member, in fields: ProtobufValue.Fields, _ expansion: inout ValueExpansion
     ) throws(ConnectError) -> Value {
         switch member {
         case .oneof(let reader):
-            let union = try reader.value(.message(fields), &expansion)
+            let union = try reader.connectValue(.message(fields), &expansion)
             return union.struct?.selectedField == nil ? .null : union
         case .field(let field, let reader):
-            if let value = fields[field.number] { return try reader.value(value, &expansion) }
+            if let value = fields[field.number] {
+                return try reader.connectValue(value, &expansion)
+            }
             if field.hasPresence, reader.schema.isOptional { return .null }
-            return try reader.value(
+            return try reader.connectValue(
                 field.label == .repeated ? .list([]) : .zero(of: field.kind), &expansion)
         }
     }
 
-    private func scalar(_ value: ProtobufValue) -> Value? {
+    private func convertScalar(_ value: ProtobufValue) -> Value? {
         switch value {
         case .bool(let flag): .boolean(flag)
-        case .int, .uint: Value(integer: Self.integer(value), as: schema)
+        case .int, .uint: Value(integer: Self.integerValue(value), as: schema)
         case .float(let number): .float32(number)
         case .double(let number): .float64(number)
         case .string(let text): .string(text)
@@ -90,17 +95,19 @@ struct ProtobufReader {
     }
 
     /// Returns the number of an integer field. As in Java, a `uint64` keeps its bits.
-    private static func integer(_ value: ProtobufValue?) -> Int64 {
+    private static func integerValue(_ value: ProtobufValue?) -> Int64 {
         if case .uint(let number) = value { return Int64(bitPattern: number) }
         if case .int(let number) = value { return number }
         return 0
     }
 
-    private func logical(_ fields: ProtobufValue.Fields, _ expansion: inout ValueExpansion)
+    private func convertLogicalType(
+        _ fields: ProtobufValue.Fields, _ expansion: inout ValueExpansion
+    )
         throws(ConnectError) -> Value?
     {
         // `Int128` prevents an overflow in the arithmetic below, whatever the fields contain.
-        let parts = (1...4).map { Int128(Self.integer(fields[$0])) }
+        let parts = (1...4).map { Int128(Self.integerValue(fields[$0])) }
         switch schema.logicalType {
         case .decimal(let scale):
             guard case .bytes(let bytes) = fields[1] ?? .bytes([]) else { return nil }
@@ -142,13 +149,14 @@ struct ProtobufReaderBuilder {
 
     mutating func reader(for message: ProtobufMessage) throws(ConnectError) -> ProtobufReader {
         let (builder, shape) =
-            if let wrapper = Self.wrapper(message, parameters: [:]) { wrapper } else {
-                try structure(of: message, depth: 0)
+            if let wrapper = Self.wrapperSchemaAndShape(message, parameters: [:]) { wrapper } else {
+                try schemaAndShape(of: message, depth: 0)
             }
         return ProtobufReader(schema: builder.build(), shape: shape)
     }
 
-    private mutating func structure(of message: ProtobufMessage, depth: Int) throws(ConnectError)
+    private mutating func schemaAndShape(of message: ProtobufMessage, depth: Int)
+        throws(ConnectError)
         -> Structure
     {
         var builder = SchemaBuilder(
@@ -158,21 +166,24 @@ struct ProtobufReaderBuilder {
             let name = oneof.name + (options.indexesUnions ? "_\(index)" : "")
             guard message.field(named: name)?.name != name else {
                 throw ConnectError(
-                    .data, "The oneof \(oneof.name) and a field both map to the name \(name).")
+                    .data,
+                    "The Protobuf oneof \(oneof.name) and a field both map to the Connect field \(name)."
+                )
             }
             var union = SchemaBuilder(
                 .struct, name: ProtobufOptions.unionPrefix + oneof.name, isOptional: true)
             let shape = ProtobufReader.Shape.members(
-                try add(oneof.fields, to: &union, depth: depth + 1))
+                try addFields(oneof.fields, to: &union, depth: depth + 1))
             let reader = ProtobufReader(schema: union.build(), shape: shape)
             builder.addField(name, reader.schema)
             members.append(.oneof(reader))
         }
-        members += try add(message.fields.filter { $0.oneof == nil }, to: &builder, depth: depth)
+        members += try addFields(
+            message.fields.filter { $0.oneof == nil }, to: &builder, depth: depth)
         return (builder, .members(members))
     }
 
-    private mutating func add(
+    private mutating func addFields(
         _ fields: [ProtobufField], to builder: inout SchemaBuilder, depth: Int
     ) throws(ConnectError) -> [ProtobufReader.Member] {
         var members: [ProtobufReader.Member] = []
@@ -189,7 +200,7 @@ struct ProtobufReaderBuilder {
     {
         try expansion.visit(
             depth: depth, cost: 1 + field.options.reduce(0) { $0 + $1.value.weight } / 16)
-        var (builder, shape) = try structure(of: field, depth: depth)
+        var (builder, shape) = try schemaAndShape(of: field, depth: depth)
         let marksNullables = options.usesOptionalLabel || options.usesWrappers
         builder.isOptional = !marksNullables || field.hasPresence || field.kind == .message
         if field.label == .repeated {
@@ -197,7 +208,7 @@ struct ProtobufReaderBuilder {
             let pair = element.schema.fields
             if pair.map(\.name) == ["key", "value"], element.schema.name?.hasSuffix("Entry") == true
             {
-                // The key of a map is never null, and a required string key maps to the maps of other formats.
+                // A map key is never null. With a required string key, other formats can also write the value as a map.
                 let keys = pair[0].schema.modified {
                     $0.isOptional = types.message(of: field)?.fields[0].hasPresence == true
                 }
@@ -214,10 +225,10 @@ struct ProtobufReaderBuilder {
     }
 
     /// Returns the Connect schema and the shape of a field's type, ignoring whether the field is repeated.
-    private mutating func structure(of field: ProtobufField, depth: Int) throws(ConnectError)
+    private mutating func schemaAndShape(of field: ProtobufField, depth: Int) throws(ConnectError)
         -> Structure
     {
-        let parameters = Self.parameters(of: field)
+        let parameters = Self.fieldMetaParameters(of: field)
         if let type = types.enumeration(of: field) {
             try expansion.visit(depth: depth, cost: type.constants.count)
             let name = options.isEnhanced ? type.fullName : type.name
@@ -230,7 +241,7 @@ struct ProtobufReaderBuilder {
             return (builder, options.readsEnumsAsIntegers ? .scalar : .enumeration(type))
         }
         guard let message = types.message(of: field) else {
-            return (Self.scalar(field.kind, parameters), .scalar)
+            return (Self.scalarSchemaAndShape(field.kind, parameters), .scalar)
         }
         switch message.fullName {
         case ProtobufOptions.decimal:
@@ -244,22 +255,28 @@ struct ProtobufReaderBuilder {
         case ProtobufOptions.time: return (SchemaBuilder(logical: .time), .logical)
         case ProtobufOptions.timestamp: return (SchemaBuilder(logical: .timestamp), .logical)
         default:
-            if options.usesWrappers, let wrapper = Self.wrapper(message, parameters: parameters) {
+            if options.usesWrappers,
+                let wrapper = Self.wrapperSchemaAndShape(message, parameters: parameters)
+            {
                 return wrapper
             }
-            return try structure(of: message, depth: depth)
+            return try schemaAndShape(of: message, depth: depth)
         }
     }
 
-    private static func wrapper(_ message: ProtobufMessage, parameters: [String: String])
+    private static func wrapperSchemaAndShape(
+        _ message: ProtobufMessage, parameters: [String: String]
+    )
         -> Structure?
     {
         guard ProtobufOptions.isWrapper(message.fullName), let kind = message.field(number: 1)?.kind
         else { return nil }
-        return (scalar(kind, parameters), .wrapper(kind))
+        return (scalarSchemaAndShape(kind, parameters), .wrapper(kind))
     }
 
-    private static func scalar(_ kind: ProtobufField.Kind, _ parameters: [String: String])
+    private static func scalarSchemaAndShape(
+        _ kind: ProtobufField.Kind, _ parameters: [String: String]
+    )
         -> SchemaBuilder
     {
         switch kind {
@@ -276,7 +293,7 @@ struct ProtobufReaderBuilder {
     }
 
     /// Returns the `params` of the option `confluent.field_meta`.
-    private static func parameters(of field: ProtobufField) -> [String: String] {
+    private static func fieldMetaParameters(of field: ProtobufField) -> [String: String] {
         let entries = field.options.flatMap { option -> [ProtobufOption.Value] in
             option.name == "(confluent.field_meta).params"
                 ? [option.value]
@@ -291,7 +308,7 @@ struct ProtobufReaderBuilder {
 }
 
 extension ProtobufOption.Value {
-    /// An estimate of the work to read the option.
+    /// An estimate of the work to read this Protobuf option, which counts towards the schema expansion limit.
     fileprivate var weight: Int {
         switch self {
         case .list(let elements): elements.reduce(1) { $0 + $1.weight }

@@ -35,8 +35,8 @@ struct ProtobufSchemaWriter {
                 remedy: "Wrap the value in a struct, or use another converter.")
         }
         var writer = ProtobufSchemaWriter(options: options)
-        let message = try writer.message(
-            writer.name(of: schema), fields: schema.fields.map { ($0.name, $0.schema) })
+        let message = try writer.messageDeclaration(
+            writer.protobufTypeName(of: schema), fields: schema.fields.map { ($0.name, $0.schema) })
         let package = (schema.name ?? "").split(separator: ".").dropLast().map {
             options.name(String($0))
         }
@@ -47,13 +47,15 @@ struct ProtobufSchemaWriter {
         return lines.joined(separator: "\n") + "\n"
     }
 
-    private mutating func name(of schema: Schema) -> String {
+    private mutating func protobufTypeName(of schema: Schema) -> String {
         if let name = schema.name { return options.name(name.unqualified) }
         unnamedCount += 1
         return ProtobufOptions.unnamedMessage + String(unnamedCount)
     }
 
-    private mutating func message(_ name: String, fields: [(name: String, schema: Schema)])
+    private mutating func messageDeclaration(
+        _ name: String, fields: [(name: String, schema: Schema)]
+    )
         throws(ConnectError) -> String
     {
         let all = fields.flatMap {
@@ -61,15 +63,17 @@ struct ProtobufSchemaWriter {
         }
         var scope = Scope(
             names: Set(all.map { options.name($0.0) }),
-            taggedNumbers: Set(all.compactMap { Self.tag(of: $0.1) }))
+            taggedNumbers: Set(all.compactMap { Self.fieldNumber(of: $0.1) }))
         for (name, schema) in fields {
             guard schema.isOneof else {
-                scope.fields.append(try field(name, schema, isInOneof: false, in: &scope))
+                scope.fields.append(
+                    try fieldDeclaration(name, schema, isInOneof: false, in: &scope))
                 continue
             }
             var members: [String] = []
             for member in schema.fields {
-                members.append(try field(member.name, member.schema, isInOneof: true, in: &scope))
+                members.append(
+                    try fieldDeclaration(member.name, member.schema, isInOneof: true, in: &scope))
             }
             scope.fields.append("oneof \(options.name(name)) { \(members.joined(separator: " ")) }")
         }
@@ -77,11 +81,11 @@ struct ProtobufSchemaWriter {
             separator: "\n")
     }
 
-    private static func tag(of schema: Schema) -> Int? {
+    private static func fieldNumber(of schema: Schema) -> Int? {
         schema.parameter(ProtobufOptions.tag).flatMap { Int32($0) }.map(Int.init)
     }
 
-    private mutating func field(
+    private mutating func fieldDeclaration(
         _ name: String, _ schema: Schema, isInOneof: Bool, in scope: inout Scope
     ) throws(ConnectError) -> String {
         let element = schema.kind == .array ? schema.valueSchema ?? schema : schema
@@ -94,16 +98,17 @@ struct ProtobufSchemaWriter {
         let label =
             schema.valueSchema != nil
             ? "repeated " : isNullable && options.usesOptionalLabel ? "optional " : ""
-        let type = try type(
+        let type = try protobufType(
             of: element, isWrapped: isNullable && options.usesWrappers && label.isEmpty, in: &scope)
         repeat {
             scope.lastNumber += 1
-        } while Self.tag(of: schema) == nil && scope.taggedNumbers.contains(scope.lastNumber)
-        let number = Self.tag(of: schema) ?? scope.lastNumber
-        return "\(label)\(type) \(options.name(name)) = \(number)\(metadata(of: element));"
+        } while Self.fieldNumber(of: schema) == nil
+            && scope.taggedNumbers.contains(scope.lastNumber)
+        let number = Self.fieldNumber(of: schema) ?? scope.lastNumber
+        return "\(label)\(type) \(options.name(name)) = \(number)\(fieldMetaOption(of: element));"
     }
 
-    private mutating func type(of schema: Schema, isWrapped: Bool, in scope: inout Scope)
+    private mutating func protobufType(of schema: Schema, isWrapped: Bool, in scope: inout Scope)
         throws(ConnectError) -> String
     {
         if let logicalType = schema.logicalType {
@@ -129,7 +134,7 @@ struct ProtobufSchemaWriter {
             $0.parameters.removeAll { $0.name == ProtobufOptions.tag }
         }
         if let name = scope.typeNames[typeIdentity] { return name }
-        var name = name(of: schema) + (schema.kind == .map ? "Entry" : "")
+        var name = protobufTypeName(of: schema) + (schema.kind == .map ? "Entry" : "")
         while !scope.names.insert(name).inserted {
             name += "Message"
             guard name.utf8.count <= Self.nameBytesMax else {
@@ -140,18 +145,18 @@ struct ProtobufSchemaWriter {
             }
         }
         scope.typeNames[typeIdentity] = name
-        scope.declarations.append(try declaration(name, of: schema))
+        scope.declarations.append(try typeDeclaration(name, of: schema))
         return name
     }
 
-    private mutating func declaration(_ name: String, of schema: Schema) throws(ConnectError)
+    private mutating func typeDeclaration(_ name: String, of schema: Schema) throws(ConnectError)
         -> String
     {
         if let key = schema.keySchema, let value = schema.valueSchema {
-            return try message(name, fields: [("key", key), ("value", value)])
+            return try messageDeclaration(name, fields: [("key", key), ("value", value)])
         }
         if schema.kind == .struct {
-            return try message(name, fields: schema.fields.map { ($0.name, $0.schema) })
+            return try messageDeclaration(name, fields: schema.fields.map { ($0.name, $0.schema) })
         }
         let prefix = ProtobufOptions.enumeration + "."
         let constants = schema.parameters.filter { $0.name.hasPrefix(prefix) }
@@ -160,7 +165,7 @@ struct ProtobufSchemaWriter {
     }
 
     /// Returns the option `confluent.field_meta`, with the details that the Protobuf type lacks, such as a scale.
-    private mutating func metadata(of schema: Schema) -> String {
+    private mutating func fieldMetaOption(of schema: Schema) -> String {
         var parameters: [(String, String)] = []
         if schema.kind == .int8 || schema.kind == .int16 {
             parameters = [("connect.type", schema.kind.rawValue)]

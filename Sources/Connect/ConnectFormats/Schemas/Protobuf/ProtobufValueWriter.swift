@@ -8,11 +8,11 @@ struct ProtobufValueWriter {
     let types: ProtobufTypes
     let options: ProtobufOptions
 
-    func fields(_ value: Value, as message: ProtobufMessage) throws(ConnectError)
+    func messageFields(_ value: Value, as message: ProtobufMessage) throws(ConnectError)
         -> ProtobufValue.Fields
     {
         switch (message.fullName, value) {
-        case (_, .struct(let contents)): return try fields(of: contents, as: message)
+        case (_, .struct(let contents)): return try messageFields(of: contents, as: message)
         case (ProtobufOptions.decimal, .decimal(let number)):
             return [
                 1: .bytes(number.unscaledBytes), 2: .uint(UInt64(number.precision)),
@@ -42,11 +42,12 @@ struct ProtobufValueWriter {
             else {
                 throw ConnectError(value, isNot: "the message \(message.fullName)")
             }
-            return [1: try element(value, of: field)]
+            return [1: try singularValue(value, of: field)]
         }
     }
 
-    private func fields(of contents: Struct, as message: ProtobufMessage) throws(ConnectError)
+    private func messageFields(of contents: Struct, as message: ProtobufMessage)
+        throws(ConnectError)
         -> ProtobufValue.Fields
     {
         var fields: ProtobufValue.Fields = [:]
@@ -61,9 +62,11 @@ struct ProtobufValueWriter {
             guard !value.isNull else { continue }
             do throws(ConnectError) {
                 guard let field = message.field(named: options.name(name)) else {
-                    throw ConnectError(.data, "The message \(message.fullName) has no such field.")
+                    throw ConnectError(
+                        .data,
+                        "The Protobuf message \(message.fullName) has no field with that name.")
                 }
-                fields[field.number] = try self.value(value, of: field)
+                fields[field.number] = try self.fieldValue(value, of: field)
             } catch {
                 throw error.inField(name)
             }
@@ -71,13 +74,14 @@ struct ProtobufValueWriter {
         return fields
     }
 
-    private func value(_ value: Value, of field: ProtobufField) throws(ConnectError)
+    private func fieldValue(_ value: Value, of field: ProtobufField) throws(ConnectError)
         -> ProtobufValue
     {
-        guard field.label == .repeated else { return try element(value, of: field) }
+        guard field.label == .repeated else { return try singularValue(value, of: field) }
         if case .array(let elements) = value {
             return .list(
-                try elements.map { item throws(ConnectError) in try element(item, of: field) })
+                try elements.map { item throws(ConnectError) in try singularValue(item, of: field) }
+            )
         }
         guard case .map(let entries) = value, let message = types.message(of: field),
             let keys = message.field(named: "key"), let values = message.field(named: "value")
@@ -85,19 +89,21 @@ struct ProtobufValueWriter {
         return .list(
             try entries.map { entry throws(ConnectError) in
                 var fields: ProtobufValue.Fields = [:]
-                if !entry.key.isNull { fields[keys.number] = try self.value(entry.key, of: keys) }
+                if !entry.key.isNull {
+                    fields[keys.number] = try self.fieldValue(entry.key, of: keys)
+                }
                 if !entry.value.isNull {
-                    fields[values.number] = try self.value(entry.value, of: values)
+                    fields[values.number] = try self.fieldValue(entry.value, of: values)
                 }
                 return .message(fields)
             })
     }
 
-    private func element(_ value: Value, of field: ProtobufField) throws(ConnectError)
+    private func singularValue(_ value: Value, of field: ProtobufField) throws(ConnectError)
         -> ProtobufValue
     {
         if let message = types.message(of: field) {
-            return .message(try fields(value, as: message))
+            return .message(try messageFields(value, as: message))
         }
         let converted: ProtobufValue? =
             switch (ProtobufValue.zero(of: field.kind), value) {

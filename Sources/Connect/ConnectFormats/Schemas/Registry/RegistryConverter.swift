@@ -17,7 +17,7 @@ protocol RegistryFormat: SendableMetatype {
     /// Returns the payload for a value that is not null.
     func payload(for data: SchemaAndValue, writer: WriterSchema) throws(ConnectError) -> [UInt8]
     func makeReader(for record: FramedPayload) throws(ConnectError) -> Reader
-    /// Returns the size of a reader's Connect schemas, as `SchemaExpansion` counts it. `read` may increase it.
+    /// Returns the size of a reader's Connect schemas, as `SchemaExpansion` counts it. `read` may increase the size.
     func nodeCount(of reader: Reader) -> Int
     func read(_ payload: ArraySlice<UInt8>, with reader: Reader) throws(ConnectError)
         -> SchemaAndValue
@@ -112,13 +112,13 @@ final class RegistryConverter<Format: RegistryFormat>: Converter {
     }
 
     private func localSchema(for schema: Schema?) throws(ConnectError) -> LocalSchema {
-        func derive(_ schema: Schema?) throws(ConnectError) -> LocalSchema {
+        func deriveLocalSchema(_ schema: Schema?) throws(ConnectError) -> LocalSchema {
             LocalSchema(
                 SchemaDefinition(type: Format.type, text: try format.schemaText(for: schema)))
         }
         if let schema { return try localSchemas.entry(for: schema, compute: derive) }
         if let schemaless { return schemaless }
-        let derived = try derive(nil)
+        let derived = try deriveLocalSchema(nil)
         schemaless = derived
         return derived
     }
@@ -126,7 +126,7 @@ final class RegistryConverter<Format: RegistryFormat>: Converter {
 
 extension ConnectError {
     /// Classifies a failure of the registry client. A failure that would affect every record is fatal, so that
-    /// `errors.tolerance=all` does not skip them all.
+    /// `errors.tolerance=all` does not skip every record.
     init(_ error: RegistryClientError) {
         switch error.kind {
         case .unavailable:
@@ -136,7 +136,7 @@ extension ConnectError {
         case .rejected(let code) where ["401", "403"].contains(String(code).prefix(3)):
             self.init(
                 .fatal, error.description,
-                remedy: "Check the converter's credentials and their ACLs.")
+                remedy: "Check the converter's registry credentials, and the ACLs of that user.")
         // A proxy without a backend responds with a plain HTTP status such as 404. The registry's own code is 40403.
         case .rejected(let code) where code == 404 || (500..<600).contains(code):
             self.init(
@@ -152,7 +152,7 @@ extension ConnectError {
         self.init(
             .data,
             "The record has a schema of the type \(schema.type.rawValue), not \(expected.rawValue).",
-            remedy: "Use the converter for that format.")
+            remedy: "Use the converter that matches the record's schema type.")
     }
 
     /// Creates the error for a value that the type of its field cannot represent.

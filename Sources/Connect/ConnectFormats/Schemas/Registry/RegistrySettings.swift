@@ -39,14 +39,14 @@ enum RegistrySettings {
             "use.schema.id", default: -1, in: -1...Int(Int32.max),
             "The ID of the schema with which records are written. It needs auto.register.schemas=false."
         ),
-        strategy("key"), strategy("value"),
+        subjectNameStrategyKey("key"), subjectNameStrategyKey("value"),
         ConfigKey.int(
             "max.retries", default: 3, in: 0...Int(Int32.max),
             "How often a request to the registry is retried."),
         cacheSize, keepsNull,
     ]
 
-    private static func strategy(_ part: String) -> ConfigKey<String> {
+    private static func subjectNameStrategyKey(_ part: String) -> ConfigKey<String> {
         ConfigKey.className(
             "\(part).subject.name.strategy",
             default: "io.confluent.kafka.serializers.subject.TopicNameStrategy",

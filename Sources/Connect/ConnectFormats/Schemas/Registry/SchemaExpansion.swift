@@ -29,7 +29,9 @@ struct ValueExpansion {
     mutating func add(_ count: Int) throws(ConnectError) {
         remaining -= count
         guard remaining >= 0 else {
-            throw ConnectError(.data, "The record expands to too many values for its size.")
+            throw ConnectError(
+                .data,
+                "The record expands to too many values for its size when its schema is applied.")
         }
     }
 

@@ -2,7 +2,7 @@ internal import ConnectAPI
 
 /// The transform that converts fields, or the whole key or value, to another primitive type.
 struct Cast: KeyOrValueTransformation {
-    private enum Target {
+    private enum CastTarget {
         case whole(Schema.Kind)
         case fields([(name: String, kind: Schema.Kind)])
     }
@@ -11,12 +11,14 @@ struct Cast: KeyOrValueTransformation {
         "spec",
         "The casts, as field:type pairs or as one type for the whole value. The types are int8, int16, int32, int64, "
             + "float32, float64, boolean and string."
-    ).nonEmpty().importance(.high).map { items throws(InvalidValue) in try target(of: items) }
+    ).nonEmpty().importance(.high).map { items throws(InvalidValue) in
+        try parseCastTarget(of: items)
+    }
     static let descriptor = PluginDescriptor(
         transform: "Cast", "Converts values to another primitive type.",
         [spec, ConfigKey.replacesNull])
 
-    private let target: Target
+    private let target: CastTarget
     private let replacesNull: Bool
     private var plans = SchemaCache<(schema: Schema, casts: [(field: Field, kind: Schema.Kind)])>()
 
@@ -25,7 +27,7 @@ struct Cast: KeyOrValueTransformation {
         replacesNull = config[.replacesNull]
     }
 
-    private static func target(of items: [String]) throws(InvalidValue) -> Target {
+    private static func parseCastTarget(of items: [String]) throws(InvalidValue) -> CastTarget {
         var fields: [(name: String, kind: Schema.Kind)] = []
         for parts in items.map({
             $0.split(separator: ":", omittingEmptySubsequences: false).map(\.trimmedAsInJava)
@@ -36,7 +38,8 @@ struct Cast: KeyOrValueTransformation {
             else { throw InvalidValue("Each cast must name a numeric type, boolean or string.") }
             if parts.count == 1 {
                 guard items.count == 1 else {
-                    throw InvalidValue("A cast of the whole value must be the only one.")
+                    throw InvalidValue(
+                        "A cast of the whole value cannot be combined with other casts.")
                 }
                 return .whole(kind)
             }
@@ -54,11 +57,11 @@ struct Cast: KeyOrValueTransformation {
             return SchemaAndValue(nil, try Self.cast(data.value, to: kind))
         case (.whole(let kind), let schema?):
             let plan = try plans.entry(for: schema) { schema throws(ConnectError) in
-                // The name of a logical type would contradict the converted value.
+                // The new schema omits the name of a logical type, because the cast value no longer has that type.
                 let builder =
                     schema.logicalType == nil
                     ? SchemaBuilder(kind, metadataOf: schema) : SchemaBuilder(kind)
-                return (try Self.schema(builder, replacing: schema), [])
+                return (try Self.buildSchema(builder, replacing: schema), [])
             }
             return SchemaAndValue(plan.schema, try Self.cast(data.value, to: kind))
         case (.fields(let casts), nil):
@@ -75,7 +78,7 @@ struct Cast: KeyOrValueTransformation {
                 for field in schema.fields {
                     let kind = casts.first { $0.name == field.name }?.kind
                     let cast = try kind.map { kind throws(ConnectError) in
-                        try Self.schema(SchemaBuilder(kind), replacing: field.schema)
+                        try Self.buildSchema(SchemaBuilder(kind), replacing: field.schema)
                     }
                     builder.addField(field.name, cast ?? field.schema)
                 }
@@ -93,7 +96,7 @@ struct Cast: KeyOrValueTransformation {
         }
     }
 
-    private static func schema(_ builder: SchemaBuilder, replacing original: Schema)
+    private static func buildSchema(_ builder: SchemaBuilder, replacing original: Schema)
         throws(ConnectError) -> Schema
     {
         var builder = builder
@@ -105,20 +108,20 @@ struct Cast: KeyOrValueTransformation {
     private static func cast(_ value: Value, to kind: Schema.Kind, field: String? = nil)
         throws(ConnectError) -> Value
     {
-        if let result = converted(value, to: kind) { return result }
+        if let result = convertedValue(value, to: kind) { return result }
         let error = ConnectError(
             .data, "Cast cannot convert this \(value.typeName) to \(kind.rawValue).")
         throw field.map(error.inField) ?? error
     }
 
-    private static func converted(_ value: Value, to kind: Schema.Kind) -> Value? {
+    private static func convertedValue(_ value: Value, to kind: Schema.Kind) -> Value? {
         if value.isNull { return value }
         if kind == .string {
             return value.kind?.isPrimitive == true ? .string(value.literalText) : nil
         }
         let number: Value
         switch value {
-        case .string(let text): return parsed(text, as: kind)
+        case .string(let text): return parsePrimitive(text, as: kind)
         case .boolean(let flag): number = .int8(flag ? 1 : 0)
         case .date(let count), .time(let count): number = .int32(count)
         case .timestamp(let millis): number = .int64(millis)
@@ -131,7 +134,7 @@ struct Cast: KeyOrValueTransformation {
     }
 
     /// Parses text as Java's `parseInt`, `parseDouble` and `parseBoolean` do.
-    private static func parsed(_ text: String, as kind: Schema.Kind) -> Value? {
+    private static func parsePrimitive(_ text: String, as kind: Schema.Kind) -> Value? {
         switch kind {
         case .boolean: return .boolean(text.lowercased() == "true")
         case .int8: return Int8(text).map(Value.int8)

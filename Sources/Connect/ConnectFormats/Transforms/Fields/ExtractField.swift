@@ -2,13 +2,13 @@ internal import ConnectAPI
 
 /// The transform that replaces a struct or a map by one of its fields.
 struct ExtractField: KeyOrValueTransformation {
-    private enum Syntax: String, CaseIterable {
+    private enum FieldSyntaxVersion: String, CaseIterable {
         case flat = "V1"
         case nested = "V2"
     }
 
     private static let field = ConfigKey.string("field", "The field to extract.")
-    private static let syntax = ConfigKey<Syntax>.choice(
+    private static let syntax = ConfigKey<FieldSyntaxVersion>.choice(
         "field.syntax.version", default: .flat,
         "With V2, dots separate the names of nested fields, and backticks quote a name that contains dots (KIP-821)."
     )
@@ -22,12 +22,12 @@ struct ExtractField: KeyOrValueTransformation {
     init(_ config: Config) throws(ConnectError) {
         path =
             config[Self.syntax] == .flat
-            ? [config[Self.field]] : try Self.steps(of: config[Self.field])
+            ? [config[Self.field]] : try Self.splitFieldPath(of: config[Self.field])
         replacesNull = config[.replacesNull]
     }
 
     /// Splits a field path at its dots. A name in backticks ends at the first unescaped backtick that ends a segment.
-    private static func steps(of path: String) throws(ConnectError) -> [String] {
+    private static func splitFieldPath(of path: String) throws(ConnectError) -> [String] {
         var segments = path.split(separator: ".", omittingEmptySubsequences: false)[...]
         var steps: [String] = []
         while var segment = segments.popFirst() {

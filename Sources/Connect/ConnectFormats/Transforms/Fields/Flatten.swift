@@ -21,59 +21,61 @@ struct Flatten: KeyOrValueTransformation {
         if data.value.isNull { return data }
         guard data.schema != nil else {
             var entries: [MapEntry] = []
-            try append(try data.value.requireMap(for: "Flatten"), prefix: "", to: &entries)
+            try appendFlattened(try data.value.requireMap(for: "Flatten"), prefix: "", to: &entries)
             return SchemaAndValue(nil, .map(entries.mergingDuplicateKeys()))
         }
         let contents = try data.value.requireStruct(for: "Flatten")
         let schema = try schemas.entry(for: data.schema ?? contents.schema) {
             [delimiter] schema throws(ConnectError) in
             try SchemaBuilder(.struct, metadataOf: schema).build(
-                adding: Self.leaves(of: schema, prefix: "", delimiter))
+                adding: Self.leafFields(of: schema, prefix: "", delimiter))
         }
         var values: [Value] = []
         values.reserveCapacity(schema.fields.count)
-        Self.append(contents, contents.schema, to: &values)
+        Self.appendFlattened(contents, contents.schema, to: &values)
         guard values.count == schema.fields.count else {
             throw ConnectError(.data, "Flatten received a struct that does not match its schema.")
         }
         return SchemaAndValue(Struct(schema, values: values))
     }
 
-    private func append(_ entries: [MapEntry], prefix: String, to result: inout [MapEntry])
+    private func appendFlattened(_ entries: [MapEntry], prefix: String, to result: inout [MapEntry])
         throws(ConnectError)
     {
-        try Self.check(prefix)
+        try Self.checkPathLength(prefix)
         for entry in entries {
             let name = prefix.isEmpty ? entry.key.javaText : prefix + delimiter + entry.key.javaText
             if case .map(let nested) = entry.value {
-                try append(nested, prefix: name, to: &result)
+                try appendFlattened(nested, prefix: name, to: &result)
             } else {
                 result.append(MapEntry(name, entry.value))
             }
         }
     }
 
-    private static func append(_ contents: Struct?, _ schema: Schema, to values: inout [Value]) {
+    private static func appendFlattened(
+        _ contents: Struct?, _ schema: Schema, to values: inout [Value]
+    ) {
         for field in schema.fields {
             let value = contents?.valueOrDefault(field) ?? .null
             if field.schema.kind == .struct {
-                append(value.struct, value.struct?.schema ?? field.schema, to: &values)
+                appendFlattened(value.struct, value.struct?.schema ?? field.schema, to: &values)
             } else {
                 values.append(value)
             }
         }
     }
 
-    private static func check(_ prefix: String) throws(ConnectError) {
+    private static func checkPathLength(_ prefix: String) throws(ConnectError) {
         guard prefix.utf8.count > prefixLengthMax else { return }
         throw ConnectError(.data, "The path of a nested field exceeds \(prefixLengthMax) bytes.")
     }
 
     /// Returns the leaf fields of a nested struct. A field inherits the optionality and the default of its parent.
-    private static func leaves(
+    private static func leafFields(
         of parent: Schema, prefix: String, _ delimiter: String
     ) throws(ConnectError) -> [(name: String, schema: Schema)] {
-        try check(prefix)
+        try checkPathLength(prefix)
         var result: [(name: String, schema: Schema)] = []
         for field in parent.fields {
             let name = prefix + field.name
@@ -90,7 +92,7 @@ struct Flatten: KeyOrValueTransformation {
             }
             result +=
                 schema.kind == .struct
-                ? try leaves(of: schema, prefix: name + delimiter, delimiter) : [(name, schema)]
+                ? try leafFields(of: schema, prefix: name + delimiter, delimiter) : [(name, schema)]
         }
         return result
     }

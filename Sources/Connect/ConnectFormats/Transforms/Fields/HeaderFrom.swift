@@ -2,14 +2,14 @@ internal import ConnectAPI
 
 /// The transform that copies or moves fields into headers (KIP-145).
 struct HeaderFrom: KeyOrValueTransformation {
-    private enum Operation: String, CaseIterable {
+    private enum FieldOperation: String, CaseIterable {
         case move, copy
     }
 
     private static let fields = ConfigKey.list("fields", "The fields to copy or move.").nonEmpty()
     private static let headers = ConfigKey.list("headers", "The header for each of the fields.")
         .nonEmpty()
-    private static let operation = ConfigKey<Operation>.choice(
+    private static let operation = ConfigKey<FieldOperation>.choice(
         "operation", "Whether the fields are moved or copied.")
     static let descriptor = PluginDescriptor(
         transform: "HeaderFrom", "Copies or moves fields into headers.",
@@ -26,7 +26,8 @@ struct HeaderFrom: KeyOrValueTransformation {
         (isMove, replacesNull) = (config[Self.operation] == .move, config[.replacesNull])
         guard fields.count == headers.count else {
             throw ConnectError(
-                .config, "The settings fields and headers must have the same number of elements.")
+                .config,
+                "The settings 'fields' and 'headers' must have the same number of elements.")
         }
     }
 

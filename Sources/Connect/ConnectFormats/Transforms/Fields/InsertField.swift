@@ -2,7 +2,7 @@ internal import ConnectAPI
 
 /// The transform that adds fields with the record's metadata or with a constant.
 struct InsertField: KeyOrValueTransformation {
-    private enum Source: String, CaseIterable {
+    private enum InsertedValueSource: String, CaseIterable {
         case topic, partition, offset, timestamp, `static`
 
         var key: ConfigKey<String?> {
@@ -27,15 +27,17 @@ struct InsertField: KeyOrValueTransformation {
         .optional()
     static let descriptor = PluginDescriptor(
         transform: "InsertField", "Adds fields with the record's metadata or with a constant.",
-        ConfigDefinition(Source.allCases.map(\.key)) + [constant, ConfigKey.replacesNull])
+        ConfigDefinition(InsertedValueSource.allCases.map(\.key)) + [
+            constant, ConfigKey.replacesNull,
+        ])
 
-    private let insertions: [(source: Source, name: String, schema: Schema)]
+    private let insertions: [(source: InsertedValueSource, name: String, schema: Schema)]
     private let constant: Value
     private let replacesNull: Bool
     private var schemas = SchemaCache<Schema>()
 
     init(_ config: Config) throws(ConnectError) {
-        insertions = Source.allCases.compactMap { source in
+        insertions = InsertedValueSource.allCases.compactMap { source in
             config[source.key].map { spec in
                 let name =
                     spec.hasSuffix("!") || spec.hasSuffix("?") ? String(spec.dropLast()) : spec
@@ -47,10 +49,13 @@ struct InsertField: KeyOrValueTransformation {
         constant = config[Self.constant].map(Value.string) ?? .null
         replacesNull = config[.replacesNull]
         guard !insertions.isEmpty else {
-            throw ConnectError(.config, "InsertField has no field to insert.")
+            throw ConnectError(
+                .config,
+                "InsertField has no field to insert. Set a field name, such as topic.field.")
         }
-        guard !constant.isNull || config[Source.static.key] == nil else {
-            throw ConnectError(.config, "The setting static.field needs static.value.")
+        guard !constant.isNull || config[InsertedValueSource.static.key] == nil else {
+            throw ConnectError(
+                .config, "The setting static.field requires the setting static.value.")
         }
     }
 
@@ -61,7 +66,7 @@ struct InsertField: KeyOrValueTransformation {
         guard data.schema != nil else {
             var entries = try data.value.requireMap(for: "InsertField")
             for (source, name, _) in insertions {
-                let value = try value(of: source, in: record, hasSchema: false)
+                let value = try insertedValue(of: source, in: record, hasSchema: false)
                 if !value.isNull { entries[name] = value }
             }
             return SchemaAndValue(nil, .map(entries))
@@ -75,12 +80,14 @@ struct InsertField: KeyOrValueTransformation {
         }
         var values = contents.values(replacingNull: replacesNull)
         for insertion in insertions {
-            values.append(try value(of: insertion.source, in: record, hasSchema: true))
+            values.append(try insertedValue(of: insertion.source, in: record, hasSchema: true))
         }
         return SchemaAndValue(Struct(schema, values: values))
     }
 
-    private func value(of source: Source, in record: ConnectRecord, hasSchema: Bool)
+    private func insertedValue(
+        of source: InsertedValueSource, in record: ConnectRecord, hasSchema: Bool
+    )
         throws(ConnectError) -> Value
     {
         switch source {

@@ -30,19 +30,21 @@ struct MaskField: KeyOrValueTransformation {
     {
         guard data.schema != nil else {
             var entries = try data.value.requireMap(for: "MaskField")
-            for name in fields { entries[name] = try masked(entries[name] ?? .null, field: name) }
+            for name in fields {
+                entries[name] = try maskedValue(entries[name] ?? .null, field: name)
+            }
             return SchemaAndValue(nil, .map(entries))
         }
         var contents = try data.value.requireStruct(for: "MaskField")
         contents.values = contents.values(replacingNull: replacesNull)
         for field in fields.compactMap(contents.schema.field) {
-            contents.values[field.index] = try masked(
+            contents.values[field.index] = try maskedValue(
                 contents.values[field.index], field: field.name)
         }
         return SchemaAndValue(data.schema, .struct(contents))
     }
 
-    private func masked(_ value: Value, field: String) throws(ConnectError) -> Value {
+    private func maskedValue(_ value: Value, field: String) throws(ConnectError) -> Value {
         let result: Value? =
             switch value {
             case .null: Value.null
@@ -66,7 +68,7 @@ struct MaskField: KeyOrValueTransformation {
             throw ConnectError(
                 .data,
                 "MaskField cannot mask the field '\(field)', which has the type \(value.typeName).",
-                remedy: "Change the setting replacement, or remove the field with ReplaceField.")
+                remedy: "Change the setting 'replacement', or remove the field with ReplaceField.")
         }
         return result
     }

@@ -2,7 +2,7 @@ internal import ConnectAPI
 
 /// The transform that removes and renames fields.
 struct ReplaceField: KeyOrValueTransformation {
-    private struct Rules {
+    private struct FieldRules {
         let excluded: Set<String>
         let included: Set<String>
         let renames: [String: String]
@@ -28,22 +28,23 @@ struct ReplaceField: KeyOrValueTransformation {
         transform: "ReplaceField", "Removes and renames fields.",
         [exclude, include, renames, ConfigKey.replacesNull])
 
-    private let rules: Rules
+    private let rules: FieldRules
     private let replacesNull: Bool
     private var selections = SchemaCache<FieldSelection>()
 
     init(_ config: Config) {
         let renames = Dictionary(config[Self.renames].map { ($0[0], $0[1]) }) { _, last in last }
-        func names(_ key: ConfigKey<[String]>, earlier: String) -> Set<String> {
-            // Kafka 4.0 removed `blacklist` and `whitelist`. Ignoring them would expose fields that Kafka 3 removed.
+        func configuredFieldNames(_ key: ConfigKey<[String]>, earlier: String) -> Set<String> {
+            // Kafka 4.0 removed `blacklist` and `whitelist`. This transform still reads both settings,
+            // because ignoring them would expose the fields that an older configuration hides.
             guard config.properties[key.name] == nil, let text = config.properties[earlier] else {
                 return Set(config[key])
             }
             return Set(text.split(separator: ",").map(\.trimmedAsInJava).filter { !$0.isEmpty })
         }
-        rules = Rules(
-            excluded: names(Self.exclude, earlier: "blacklist"),
-            included: names(Self.include, earlier: "whitelist"),
+        rules = FieldRules(
+            excluded: configuredFieldNames(Self.exclude, earlier: "blacklist"),
+            included: configuredFieldNames(Self.include, earlier: "whitelist"),
             renames: renames)
         replacesNull = config[.replacesNull]
     }

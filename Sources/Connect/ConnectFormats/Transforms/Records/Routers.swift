@@ -35,7 +35,7 @@ struct TopicMatcher {
             return result
         } catch {
             throw ConnectError(
-                .data, "Matching the topic name took too many steps.",
+                .data, "The regular expression cannot be applied to the topic \(topic): \(error)",
                 remedy: "Simplify the regular expression.")
         }
     }

@@ -51,7 +51,9 @@ extension Schema {
         guard let field = field(name) else {
             throw ConnectError(
                 .data, "The schema \(self) has no field '\(name)'.",
-                remedy: "Use one of: \(fields.map(\.name).joined(separator: ", ")).")
+                remedy:
+                    "Use one of the schema's fields: \(fields.map(\.name).joined(separator: ", "))."
+            )
         }
         return field
     }
